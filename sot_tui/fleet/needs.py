@@ -13,7 +13,7 @@ from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
-from sot_tui.fleet import explanation, labels
+from sot_tui.fleet import agent_keys, explanation, labels
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
@@ -56,20 +56,20 @@ def list_items_needing_user(
 ) -> list[dict[str, Any]]:
     """Return a JSON object for each request, question or agent that is waiting for the user.
 
-    Items that the user can answer come first. `by_keys` maps an agent's `wire_key` to the dialog on its screen.
+    Items that the user can answer come first. `by_keys` maps an agent's id to the dialog on its screen.
     """
     needs = []
     for need in collect_attention_items(fleet, now):
         agent = need.agent
-        key = agent.wire_key if agent else ""
-        requests = _merge_dialog_into_matching_request(list(agent.all_requests), by_keys.get(key)) if agent else []
+        dialog = by_keys.get(agent.id) if agent else None
+        requests = _merge_dialog_into_matching_request(list(agent.all_requests), dialog) if agent else []
         if not requests and not (agent and agent.status(now).source == MAIL):
             summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
-            need_id = make_attention_item_id(key, need.why.name, agent and need.since)
+            need_id = agent_keys.make_need_id(agent, need.why.name, need.since)
             plain = PendingAgentRequest(
                 need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ()
             )
-            requests = [by_keys.get(key, plain)]
+            requests = [dialog or plain]
         requests += agent.mailed_questions if agent else []
         needs += [
             _serialize_pending_request(fleet, agent, request, is_blocked=need.why is AttentionReason.BLOCKED)

@@ -94,7 +94,7 @@ class AgentListEntry(NamedTuple):
     machine: str = ""
     """The name under which the user added the agent's machine; empty for the dashboard's own."""
     identity: str = ""
-    """Like `key`, but it stays the same when a session joins or leaves in the agent's terminal."""
+    """The agent's id among those of all machines: `ID` on this one, `@machine/ID` on another."""
     is_starting: bool = False
     """The agent was just started and has not reported a status yet."""
 
@@ -104,11 +104,6 @@ class AgentListEntry(NamedTuple):
         if self.agent.planned:
             return "Planned"
         return "Starting" if self.is_starting else STATE_LABELS[self.state]
-
-    @property
-    def key_with_machine_prefix(self) -> str:
-        """The key that identifies the agent across machines: `KEY` on this one, `@machine/KEY` on another."""
-        return prefix_key_with_machine(self.machine, self.agent.wire_key)
 
     @property
     def name(self) -> str:
@@ -136,8 +131,8 @@ class AgentListSnapshot(NamedTuple):
 def build_agent_list_snapshot(fleet: Fleet, marks: UserMarks, now: float, machine: str = "") -> AgentListSnapshot:
     """Build the sorted agent list of one machine.
 
-    For a remote machine, pass its name as `machine`. It is appended to each agent's name, as in `shop@atlas`. The keys
-    of the returned entries never have a machine prefix.
+    For a remote machine, pass its name as `machine`. It is appended to each agent's name, as in `shop@atlas`. The
+    entries are keyed by `agent.id`.
     """
     names = labels.get_display_names_by_key(fleet)
     return sort_entries_into_agent_list(
@@ -152,7 +147,7 @@ def build_agent_list_entry(
 
     The dashboard reuses the result while the inputs that `screens/list/overview_cache.py` lists are unchanged.
     """
-    stable_key = prefix_key_with_machine(machine, agent.id)
+    identity = prefix_key_with_machine(machine, agent.id)
     mark = labels.get_user_marks(fleet, agent, marks, machine)
     state, need = agent.status(now).state, get_reason_agent_needs_user(fleet, agent, now)
     why = need.why if need else None
@@ -161,34 +156,27 @@ def build_agent_list_entry(
     label = labels.build_agent_label_from_unique_name(agent, f"{name}@{machine}" if machine else name, mark.name)
     is_starting = state is State.SILENT and agent.status(now).is_starting
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
-    # key changes when a session gets an address.
+    # id can change when a session gets an address.
     project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
     if why is AttentionReason.DONE and (check := get_current_check(agent, now)):
         has_failed = check.state in {CheckState.FAILED, CheckState.BASE_FAILS}
         urgency = _URGENCY[AttentionReason.ERROR if has_failed else why]
-        sort_key = (AgentListSection.NEEDS, urgency, check.merge_order, project, agent.wire_key)
+        sort_key = (AgentListSection.NEEDS, urgency, check.merge_order, project, identity)
     elif why is not None:
-        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.wire_key)
+        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, identity)
     elif agent.planned:
-        sort_key = (AgentListSection.PLANNED, agent.planned.position, 0.0, project, agent.id)
+        sort_key = (AgentListSection.PLANNED, agent.planned.position, 0.0, project, identity)
     else:
         rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
-        sort_key = (
-            AgentListSection.WORKING
-            if state in _BUSY or (is_starting and agent.queue.due_prompts)
-            else AgentListSection.QUIET,
-            rank,
-            0.0,
-            project,
-            agent.wire_key,
-        )
-    return AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting)
+        is_busy = state in _BUSY or (is_starting and agent.queue.due_prompts)
+        sort_key = (AgentListSection.WORKING if is_busy else AgentListSection.QUIET, rank, 0.0, project, identity)
+    return AgentListEntry(agent, label, state, why, mark, sort_key, machine, identity, is_starting)
 
 
 def sort_entries_into_agent_list(entries: Iterable[AgentListEntry]) -> AgentListSnapshot:
     """Sort one machine's entries into display order, and count those that need the user."""
     ordered = sorted(entries, key=attrgetter("sort_key"))
-    return AgentListSnapshot({entry.agent.wire_key: entry for entry in ordered}, count_agents_needing_user(ordered))
+    return AgentListSnapshot({entry.agent.id: entry for entry in ordered}, count_agents_needing_user(ordered))
 
 
 def combine_agent_lists(
@@ -200,21 +188,19 @@ def combine_agent_lists(
     From each list only the agents that run on that machine are taken, so a shared registry causes no duplicates. The
     user's own inbox on another machine is listed only while it has new messages.
     """
-    entries = {entry.key_with_machine_prefix: entry for entry in local.entries.values()}
+    entries = dict(local.entries)
     for fleet, listed, clock_offset in remote:
-        for handle, entry in listed.entries.items():
+        for entry in listed.entries.values():
             if not entry.agent.is_local or (entry.state is State.YOU and not entry.why):
                 continue
-            shared = local.entries.get(handle)
+            shared = local.entries.get(entry.agent.address)  # it has no terminal here, so that is its id
             if shared and shared.label.machine and shared.agent.host.lower() == fleet.host.lower():
-                entries.pop(handle, None)
+                entries.pop(shared.identity, None)
             section, rank, since, project, _ = entry.sort_key
-            sort_key = (section, rank, since and since + clock_offset, project, entry.key_with_machine_prefix)
-            entries[entry.key_with_machine_prefix] = entry._replace(sort_key=sort_key)
+            sort_key = (section, rank, since and since + clock_offset, project, entry.identity)
+            entries[entry.identity] = entry._replace(sort_key=sort_key)
     ordered = sorted(entries.values(), key=lambda entry: entry.sort_key)
-    return AgentListSnapshot(
-        {entry.key_with_machine_prefix: entry for entry in ordered}, count_agents_needing_user(ordered)
-    )
+    return AgentListSnapshot({entry.identity: entry for entry in ordered}, count_agents_needing_user(ordered))
 
 
 def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:

@@ -108,7 +108,7 @@ class NewNotificationCollector:
         events = self._tracker.update(machine.fleet, machine.now())
         for need in (event.need for event in events if event.need):
             entry = machine.find_agent_list_entry(need.agent and need.agent.id)
-            if entry is None or entry.key_with_machine_prefix in machine.all_agents.entries:
+            if entry is None or entry.identity in machine.all_agents.entries:
                 heading = entry.label.name_and_title if entry else machine.machine
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))
         return texts

@@ -243,7 +243,7 @@ class WindowState(_PerMachineState):
 
     @property
     def all_agents(self) -> AgentListSnapshot:
-        """The agents of all machines in list order, by `AgentListEntry.key_with_machine_prefix`."""
+        """The agents of all machines in list order, by `AgentListEntry.identity`."""
         local, *remote = self.machines.values()
         if not remote:
             return local.agents_on_this_machine
@@ -280,7 +280,7 @@ class WindowState(_PerMachineState):
         return ", ".join(sorted(line.name for line in map(self.find_agent_list_entry, keys) if line))
 
     def find_agent_list_entry(self, key: str | None) -> AgentListEntry | None:
-        """Return the agent list entry whose `key` or `identity` field matches, or None if the agent is gone."""
+        """Return the entry of the agent with this id, address or conversation key, or None if it is gone."""
         state, own_key = self.split_key_into_machine_state_and_key(key or "")
         if state is None or not own_key:
             return None
@@ -288,7 +288,17 @@ class WindowState(_PerMachineState):
         if own_key in entries:
             return entries[own_key]
         agent = get_roster(state.fleet).find(own_key)
-        return entries.get(agent.wire_key) if agent else None
+        return entries.get(agent.id) if agent else None
+
+    def refresh_entry(self, entry: AgentListEntry) -> AgentListEntry | None:
+        """Return the current entry of an agent that was listed earlier, or None if it is gone.
+
+        A registered agent is followed by its address, since its id changes if it loses its terminal or has to share it.
+        """
+        current, address = self.find_agent_list_entry(entry.identity), entry.agent.address
+        if current and current.agent.address == address:
+            return current
+        return self.find_agent_list_entry(prefix_key_with_machine(entry.machine, address)) or current
 
     def update_agent_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""

@@ -87,9 +87,9 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
     For a remote agent, the command is forwarded to its machine. For a local agent, this updates `tui/seen.json` or the
     agent's registry entry.
     """
-    core, key = context.core, command.handle
+    core = context.core
     fleet, rows = core.fleet, context.get(TerminalServices).rows
-    agent = get_roster(fleet).find(key)
+    agent = get_roster(fleet).find(command.handle)
     if agent and agent.entry.done and not agent.is_local:
         return await context.get(RemoteScreenClient).mark_turn_seen(fleet, agent.address)
     row, session = (agent.row, agent.session) if agent else (None, None)
@@ -110,14 +110,15 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
         }
         core.update_fleet(sessions=sessions)
     if agent is None or is_in_registry:
+        address = (agent and agent.address) or command.handle
         written = await core.run_registry_write(
-            "our own write (clear done)", lambda: registry.clear_done_flag(core.home, key, fleet.host)
+            "our own write (clear done)", lambda: registry.clear_done_flag(core.home, address, fleet.host)
         )
         if isinstance(written, registry.RegistryWriteFailed):
             return CommandOutcome.failure(written.message)
         if rows and row and row.report.state == DONE:  # or it would be unseen again after a reboot
             await rows.mark_turn_seen(row.id)
-        return CommandOutcome(good=True, sentence=f"marked @{key} as seen" if written is not None else "")
+        return CommandOutcome(good=True, sentence=f"marked @{address} as seen" if written is not None else "")
     if rows and row:
         await rows.mark_turn_seen(row.id)
     return CommandOutcome(good=True, sentence=f"marked {row.label if row else agent.label or agent.address} as seen")

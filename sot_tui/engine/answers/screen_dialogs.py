@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 async def read_screen_dialogs_as_requests(
     dialogs: TerminalDialogController, rows: RowManager, fleet: Fleet, now: float
 ) -> dict[str, PendingAgentRequest]:
-    """Read the dialogs on blocked agents' screens, and return each as a `PendingAgentRequest`, keyed by agent address.
+    """Read the dialogs on blocked agents' screens, and return each as a `PendingAgentRequest`, keyed by agent id.
 
     A dialog that cannot be read in full is left out. A request's id depends on the dialog's exact text and on when it
     opened.
@@ -55,7 +55,7 @@ async def read_screen_dialogs_as_requests(
 
     agents = get_roster(fleet)
     return {
-        agent.wire_key: request
+        agent.id: request
         for agent, request in zip(agents, await asyncio.gather(*map(read_agent_dialog_as_request, agents)), strict=True)
         if request
     }

@@ -249,7 +249,7 @@ class MergeQueue:
         if agent is None or not agent.has_unseen_result(now):
             return
         if (agent.status(now).since or 0.0) <= job.queued_at:
-            await self._run_command(MarkTurnSeen(agent.wire_key))
+            await self._run_command(MarkTurnSeen(agent.id))
 
     # -- state ---------------------------------------------------------------------------------------------------------
 

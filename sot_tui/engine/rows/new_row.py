@@ -24,6 +24,7 @@ from sot_tui.engine.command_types.released_texts import NAME_TAKEN, NO_BASE
 from sot_tui.engine.command_types.rows import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.session import identity, spawning, start_defaults
 from sot_tui.session.handle_owners import AddressOwnerLookup
@@ -219,15 +220,11 @@ def _find_folders_with_running_agent(fleet: Fleet) -> set[str]:
 
 def _list_recent_unoccupied_projects(fleet: Fleet) -> Iterable[str]:
     taken = _find_folders_with_running_agent(fleet)
-    local_agents = (
-        agent
-        for agent in fleet.agents.values()
-        if agent.host.lower() == fleet.host.lower() and agent.root.startswith("/")
-    )
+    registered = (agent for agent in get_roster(fleet) if agent.is_registered and not agent.is_user)
     roots = dict.fromkeys(
         agent.root
-        for agent in sorted(local_agents, key=lambda agent: agent.last_seen, reverse=True)
-        if agent.handle != fleet.operator and agent.root.isprintable()
+        for agent in sorted(registered, key=lambda agent: agent.entry.last_seen, reverse=True)
+        if agent.host.lower() == fleet.host.lower() and agent.root.startswith("/") and agent.root.isprintable()
     )
     existing = [
         root

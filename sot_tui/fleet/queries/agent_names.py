@@ -71,7 +71,7 @@ def _agent_aliases(fleet: Fleet, agent: AgentView, marks: UserMarks) -> tuple[tu
     """Return the names by which a command can refer to an agent, grouped by priority: its mail address comes first."""
     session = agent.session
     return (
-        (agent.wire_key,),
+        (agent.address, agent.id),
         (labels.display_name(fleet, agent),),
         (agent.workspace_id, session.id if session else ""),
         (labels.get_user_marks(fleet, agent, marks).name,),

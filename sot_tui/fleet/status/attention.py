@@ -129,7 +129,7 @@ def collect_attention_items(fleet: Fleet, now: float) -> tuple[AttentionItem, ..
 
 def _oldest_first_sort_key(need: AttentionItem) -> tuple[float, str]:
     # A need of unknown age may be the oldest, so it sorts first.
-    return need.since or 0.0, need.agent.wire_key if need.agent else ""
+    return need.since or 0.0, need.agent.mention if need.agent else ""
 
 
 def sort_agents(fleet: Fleet, now: float) -> list[AgentView]:
@@ -137,7 +137,7 @@ def sort_agents(fleet: Fleet, now: float) -> list[AgentView]:
 
     def rank(agent: AgentView) -> tuple[int, str, str, str]:
         name = agent.label or agent.address
-        return _RANK[agent.status(now).state], name.lower(), name, agent.wire_key
+        return _RANK[agent.status(now).state], name.lower(), name, agent.id
 
     waiting = {
         need.agent.id: need.agent

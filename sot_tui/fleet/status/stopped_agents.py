@@ -29,7 +29,7 @@ def group_usage_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[Usag
 
     def rank(agent: AgentView) -> tuple[bool, bool, float, str]:
         status = agent.status(now)
-        return bool(agent.queue.continuation), status.has_usage_limit_reset(now), status.since or 0.0, agent.wire_key
+        return bool(agent.queue.continuation), status.has_usage_limit_reset(now), status.since or 0.0, agent.mention
 
     plans = {}
     for agent in sorted((agent for agent in get_roster(fleet) if agent.status(now).state is State.LIMITED), key=rank):

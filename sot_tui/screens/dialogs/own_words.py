@@ -15,8 +15,7 @@ from sot_tui.engine.client import UNSENT_PROMPT
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.messages.drafts import Draft
-from sot_tui.screens.prompts.recipients import recipient_for_agent
+from sot_tui.screens.prompts.recipients import make_draft_for_agent
 from sot_tui.screens.requests import sending
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
@@ -41,7 +40,6 @@ class TextAnswerDialog(Dialog[bool]):
     ) -> None:
         super().__init__(window_state)
         self._line, self._question, self._request = line, question, request
-        self._recipient = recipient_for_agent(line)
         self._slot = f"{UNSENT_PROMPT}answer-{request.id}"
         self._is_sending = False
 
@@ -113,8 +111,6 @@ class TextAnswerDialog(Dialog[bool]):
 
     async def _save_draft(self, text: str, error: str = "") -> None:
         drafts, about = self.window_state.drafts, f"Answer for {self._line.name}"
-        draft = drafts.get_or_add_draft(
-            Draft(self._slot, about=about, recipients=(self._recipient,) if self._recipient else ())
-        )
+        draft = drafts.get_or_add_draft(make_draft_for_agent(self._line, self._slot, about))
         draft.text, draft.send_error = text, error or draft.send_error
         await (drafts.save(draft) if text else drafts.delete(draft))

@@ -61,12 +61,11 @@ class AgentList(LineList):
         self._stepped_at = self._pointed_at = self._marking_at = float("-inf")
 
     def set_entries(self, lines: Mapping[str, AgentListEntry], first: str = "") -> None:
-        """Show these entries, given by key. If the selected entry is gone, select the one whose key is `first`."""
+        """Show these entries, given by id. If the selected entry is gone, select the one whose id is `first`."""
+        held_places = self._follow_changed_ids(lines)
         self._lines = lines
         previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
-        self._sort_keys |= {
-            key: previous[key] for key in self._list_entries_to_keep_in_place(previous) if key in self._sort_keys
-        }
+        self._sort_keys |= held_places
         if previous != self._sort_keys:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
             self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
@@ -85,6 +84,24 @@ class AgentList(LineList):
             self._scroll_to_selection()
             self._remember_previous_line_positions(old_positions)
             self.repaint()
+
+    @property
+    def entry_under_cursor(self) -> AgentListEntry | None:
+        """The current entry of the agent that is shown under the cursor, or None if it is gone."""
+        shown = self._lines.get(self.selected_key or "")
+        return shown and self._window_state.refresh_entry(shown)
+
+    def _follow_changed_ids(self, lines: Mapping[str, AgentListEntry]) -> dict[str, SortKey]:
+        """Keep the cursor on its agent, and return the places of the entries that must not move, by current id."""
+        places = {}
+        for key in self._list_entries_to_keep_in_place(self._sort_keys):
+            shown = self._lines[key]
+            entry = shown if lines.get(key) is shown else self._window_state.refresh_entry(shown)
+            if entry and entry.identity in lines:
+                places[entry.identity] = self._sort_keys[key]
+        if (entry := self.entry_under_cursor) and entry.identity in lines:
+            self._selected = entry.identity  # not reported as a move, since it is the same agent
+        return places
 
     def _list_entries_to_keep_in_place(self, previous: dict[str, SortKey]) -> list[str]:
         key = self.selected_key

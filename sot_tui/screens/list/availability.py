@@ -314,7 +314,7 @@ class ActionAvailability:
         if action.name == "switch_view" and self._pane.shows_conversation:
             return "terminal"
         words = self._answerer.free_text_key_hint_label
-        if action.name == "reply" and not replying.get_recipients_for_prompt(
+        if action.name == "reply" and not replying.list_agents_to_prompt(
             self._selection,
             accepts_free_text=bool(words),
         ):

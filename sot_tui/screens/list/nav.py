@@ -7,7 +7,7 @@ banner above the last good list, never as an empty list. Other screens are impor
 from __future__ import annotations
 
 import asyncio
-from functools import partial, partialmethod
+from functools import partialmethod
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -34,7 +34,7 @@ from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocusController
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-from sot_tui.screens.prompts.recipients import find_recipient_entry, resolve_current_recipient
+from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_draft
 from sot_tui.screens.requests.questions import SUBMIT_KEY
 from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.terminal.pane import AgentPane
@@ -487,12 +487,11 @@ class AgentListScreen(BaseScreen[None]):
 
     async def action_reply(self) -> None:
         takes_words = bool(self.answerer.free_text_key_hint_label)
-        if recipients := replying.get_recipients_for_prompt(self.selection, accepts_free_text=takes_words):
+        if lines := replying.list_agents_to_prompt(self.selection, accepts_free_text=takes_words):
             self.selection.stop_auto_selecting_top_entry()
             self.prompt_bar.forward_action_to_prompt_box("back")
             self.terminal.focus_list()
-            refresh = partial(resolve_current_recipient, self.window_state)
-            await self.prompt_bar.open(self.window_state.drafts.get_or_create_prompt_draft(recipients, refresh))
+            await self.prompt_bar.open(get_prompt_draft(self.window_state, lines))
         elif takes_words and not self.selection.marked_entries:
             self.answerer.open_free_text_answer()
         else:

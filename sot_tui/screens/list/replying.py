@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.screens.prompts.recipients import is_mail_recipient, recipient_for_agent
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -14,22 +14,21 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-def get_recipients_for_prompt(selection: AgentSelection, *, accepts_free_text: bool) -> tuple[str, ...]:
+def list_agents_to_prompt(selection: AgentSelection, *, accepts_free_text: bool) -> list[AgentListEntry]:
     """Return the agents to which the reply key (`r`) would send a prompt.
 
     The result is empty if the key would instead write a message or answer a question.
     """
     if marked := selection.marked_entries:
-        recipients = tuple(sorted(recipient_for_agent(line) for line in marked))
-        return () if all(map(is_mail_recipient, recipients)) else recipients
+        return marked if any(line.agent.accepts_prompts for line in marked) else []
     line = selection.selected_entry
     if (
         line is None
         or accepts_free_text
         or _find_question_answerable_by_mail(selection.selected_agent_machine_state, line)
     ):
-        return ()
-    return (recipient_for_agent(line),) if line.agent.accepts_prompts else ()
+        return []
+    return [line] if line.agent.accepts_prompts else []
 
 
 def make_message_dialog(window_state: WindowState, selection: AgentSelection) -> ComposeScreen:
@@ -39,7 +38,8 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
     """
     from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
 
-    if handles := tuple(sorted(line.key_with_machine_prefix for line in selection.marked_entries)):
+    if marked := selection.marked_entries:
+        handles = tuple(sorted(prefix_key_with_machine(line.machine, line.agent.address) for line in marked))
         return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
     line, window_state = selection.get_selected_entry_or_raise(), selection.selected_agent_machine_state
     if question := _find_question_answerable_by_mail(window_state, line):

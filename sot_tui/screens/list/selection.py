@@ -44,7 +44,7 @@ class AgentSelection:
         self.lines = AgentList(window_state)
         self.filter = FilterLine("fleet", id="filter")
         self.identity = ""
-        """A stable id for the selected agent. It survives a change of key, as when a session joins in its terminal."""
+        """The id of the selected agent. It follows the cursor once the pane has been updated."""
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
         self._shows_empty_inbox = False
@@ -56,14 +56,12 @@ class AgentSelection:
 
     @property
     def selected_entry_key(self) -> str | None:
-        """The key of the entry under the list's cursor."""
+        """The id of the entry under the list's cursor."""
         return self.lines.selected_key
 
     @property
     def selected_entry(self) -> AgentListEntry | None:
-        return self._window_state.find_agent_list_entry(
-            self.selected_entry_key
-        ) or self._window_state.find_agent_list_entry(self.identity)
+        return self.lines.entry_under_cursor or self._window_state.find_agent_list_entry(self.identity)
 
     @property
     def selected_agent_machine_state(self) -> WindowState:
@@ -125,7 +123,7 @@ class AgentSelection:
 
     def remember_entry_under_cursor(self) -> AgentListEntry | None:
         """Remember the entry under the cursor as the selected agent, and return it. None if there is no such entry."""
-        line = self._window_state.find_agent_list_entry(self.selected_entry_key)
+        line = self.lines.entry_under_cursor
         self.identity = line.identity if line else ""
         return line
 
@@ -138,9 +136,9 @@ class AgentSelection:
         fleet, everyone, in_use = self._window_state.fleet, self._list_entries(), self._in_use()
         previous = in_use or self.selected_entry
         shown = self._apply_filter(everyone)
-        if in_use is not None and in_use.key_with_machine_prefix not in shown:
-            shown = {**shown, in_use.key_with_machine_prefix: in_use}
-        self.lines.set_entries(shown, previous.key_with_machine_prefix if previous else "")
+        if in_use is not None and in_use.identity not in shown:
+            shown = {**shown, in_use.identity: in_use}
+        self.lines.set_entries(shown, previous.identity if previous else "")
         if self._followed_key == fleet.operator:
             self._follows_top_until = float("inf")  # the user's own entry looks like an agent until they have joined
         if shown and monotonic() < self._follows_top_until:
@@ -148,7 +146,7 @@ class AgentSelection:
             self.lines.select_key(self._followed_key)
             if self._followed_key != fleet.operator:
                 self._follows_top_until = min(self._follows_top_until, monotonic() + _FOLLOW_TOP_SECS)
-        if previous is None or previous.key_with_machine_prefix != self.selected_entry_key:
+        if previous is None or previous.identity != self.selected_entry_key:
             self.by_user = False
         if self.filter.display:
             self._show_match_count(shown.values(), len(everyone))
@@ -168,8 +166,7 @@ class AgentSelection:
         for name, machine in self._window_state.machines.items():
             own = (line for line in lines.values() if line.machine == name)
             matching.update(
-                line.key_with_machine_prefix
-                for line in filters.filter_agent_list(machine.fleet, own, self.filter.text, machine.now())
+                line.identity for line in filters.filter_agent_list(machine.fleet, own, self.filter.text, machine.now())
             )
         return {key: line for key, line in lines.items() if key in matching}
 
@@ -185,7 +182,7 @@ class AgentSelection:
 
     def handle_list_cursor_move(self) -> None:
         """Update the selection after the list's cursor has moved."""
-        line = self._window_state.find_agent_list_entry(self.selected_entry_key)
+        line = self.lines.entry_under_cursor
         if line is not None and line.identity != self.identity:
             if self.selected_entry_key != self._followed_key:
                 self.by_user = True
@@ -195,15 +192,15 @@ class AgentSelection:
             self._on_move()
 
     def select_entry(self, key: str) -> None:
-        """Select the agent with this list key or stable id. If the list filter hides it, clear the filter."""
+        """Select the agent with this id. If the list filter hides it, clear the filter."""
         if line := self._window_state.find_agent_list_entry(key):
             self._shows_empty_inbox |= line.agent.is_user and not line.why
             self.stop_auto_selecting_top_entry()
             self.show_entries_matching_filter()
-            if line.key_with_machine_prefix not in self.lines.line_keys:
+            if line.identity not in self.lines.line_keys:
                 self.filter.clear()
                 self.show_entries_matching_filter()
-            self.lines.select_key(line.key_with_machine_prefix)
+            self.lines.select_key(line.identity)
             self.handle_list_cursor_move()
 
     def select_entry_named_by_filter(self) -> None:
@@ -213,11 +210,11 @@ class AgentSelection:
             self.select_entry(named[0])
 
     def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
-        """Return the key of the next agent that needs the user, questions first. Empty if there is none."""
+        """Return the id of the next agent that needs the user, questions first. Empty if there is none."""
         return self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this).key
 
     def step_to_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
-        """Return the list key of the next agent that needs the user, remembering any question that this skips."""
+        """Return the id of the next agent that needs the user, remembering any question that this skips."""
         self._last_step = self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this)
         return self._last_step.key
 
@@ -226,13 +223,13 @@ class AgentSelection:
         self._last_step = NextAgentChoice()
         line = self._window_state.find_agent_list_entry(self.find_next_waiting_agent(shown_only=True))
         if line and self._has_open_question(line):
-            self.select_entry(line.key_with_machine_prefix)
+            self.select_entry(line.identity)
         self.by_user = False
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
         lines = self._window_state.all_agents.entries
         waiting = takewhile(attrgetter("why"), lines.values())  # they are sorted to the top
-        candidates = {self.selected_entry_key, *(line.key_with_machine_prefix for line in waiting)}
+        candidates = {self.selected_entry_key, *(line.identity for line in waiting)}
         agents = [
             NextAgentCandidate(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
             for key in filter(candidates.__contains__, self.lines.line_keys if shown_only else lines)

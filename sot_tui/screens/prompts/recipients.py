@@ -1,4 +1,4 @@
-"""Pure functions that convert between agents in the list and recipients, the strings that say whom a draft is for.
+"""Converts between agents in the list and recipients, the strings that say whom a draft is for.
 
 A recipient has one of two forms. For an agent that takes prompts, it is the key of its prompt queue
 (`AgentView.queue_key`). For an agent that only has an inbox, it is its address. A queue key belongs to
@@ -10,12 +10,14 @@ after a restart. If the agent is on another machine, that machine's name comes f
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import PromptTarget
 from sot_tui.fleet.agent_keys import is_queue_tied_to_process
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
+from sot_tui.screens.messages.drafts import Draft
 from sot_tui.screens.text_box.attaching import Destination
 
 if TYPE_CHECKING:
@@ -41,7 +43,18 @@ def recipient_for_agent(line: AgentListEntry) -> str:
     return prefix_key_with_machine(line.machine, key or line.agent.address)
 
 
-def resolve_current_recipient(window_state: WindowState, recipient: str) -> str:
+def get_prompt_draft(window_state: WindowState, lines: Iterable[AgentListEntry]) -> Draft:
+    """Return the unsent prompt for exactly these agents, or a new one."""
+    recipients = tuple(sorted(map(recipient_for_agent, lines)))
+    return window_state.drafts.get_or_create_prompt_draft(recipients, partial(_resolve_current_recipient, window_state))
+
+
+def make_draft_for_agent(line: AgentListEntry, slot: str, about: str) -> Draft:
+    """Return an empty draft for an agent. It has no recipient if the agent accepts neither prompts nor mail."""
+    return Draft(slot, about=about, recipients=(recipient_for_agent(line),) if can_write_to(line) else ())
+
+
+def _resolve_current_recipient(window_state: WindowState, recipient: str) -> str:
     """Return an up-to-date recipient id for a draft's stored `recipient`, since the id can change on a restart.
 
     A mail address is returned unchanged, and so is the id of an agent that is no longer listed.

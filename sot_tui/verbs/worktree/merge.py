@@ -334,8 +334,11 @@ class _MergeCommand:
             raise RefusedError(ended.message)
 
     def _send_task_to_agent(self, agent: AgentView, task: str) -> None:
-        if not (agent.accepts_prompts and _send_task_as_prompt(self._home, agent.id, task)):
-            _send_task_as_message(self._home, self._caller, agent.wire_key, task)
+        if agent.accepts_prompts and _send_task_as_prompt(self._home, agent.id, task):
+            return
+        if not agent.is_registered:
+            raise RefusedError(f"The task was not sent: {agent.mention} has no address")
+        _send_task_as_message(self._home, self._caller, agent.address, task)
 
 
 def _open_tty_for_writing(path: str, _flags: int) -> int:

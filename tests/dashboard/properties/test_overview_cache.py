@@ -117,7 +117,7 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
         assert (list(cached.entries.items()), cached.needs) == (list(rebuilt.entries.items()), rebuilt.needs)
         for entry in cached.entries.values():
             if random.random() < 0.02:
-                state.record_user_answered_agent(entry.key_with_machine_prefix)
+                state.record_user_answered_agent(entry.identity)
             width = 50 if random.random() < 0.02 else 120
             assert texts.get(state, entry, width) == collect_entry_text(state, entry, width)
 

@@ -67,7 +67,7 @@ async def test_box_when_the_list_changes_under_it_then_it_stays_with_its_agent()
         one.engine.put("b", "? make")
         one.engine.put("a", "* Busy")
         await press(one, "y")
-        assert one.lines.selected_key == "a-box"
+        assert one.lines.selected_key == "row:a"
         assert "will be queued" in one.screen_text()
         await press(one, "enter")
         assert prompts(one.engine) == [("row:a", "xy")]
@@ -125,7 +125,7 @@ async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_
         assert kept(one.engine) == ["go"]
         answer.set()
         await one.until(lambda: "Not sent to a: the queue is full" in one.widget_text("#message"))
-        assert (typed(one), one.lines.selected_key, kept(one.engine)) == (None, "b-box", ["go"])
+        assert (typed(one), one.lines.selected_key, kept(one.engine)) == (None, "row:b", ["go"])
 
 
 async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent():
@@ -247,7 +247,7 @@ async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_ano
         await press(one, "u", "y")
         assert one.app.clipboard == "left over"
         await burst(one, "r", "j", "enter", "!")
-        assert (typed(one), one.lines.selected_key, prompts(scene)) == ("left over!", "b-box", [])
+        assert (typed(one), one.lines.selected_key, prompts(scene)) == ("left over!", "row:b", [])
         await press(one, "enter")
         assert (prompts(scene), kept(scene)) == ([("row:b", "left over!")], [])
 

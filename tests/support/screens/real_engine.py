@@ -88,9 +88,13 @@ class OpenDashboard(NamedTuple):
     def screen_text(self) -> str:
         return "\n".join(line.text for line in render_screen_lines(self.app))
 
+    def id_of(self, handle: str) -> str:
+        """Return the id of a listed agent, given its address or id."""
+        return self.app.window_state.find_agent_list_entry(handle).identity
+
     def line_of(self, handle: str) -> str:
         """Return the rendered text of an agent's line in the list."""
-        y = self.lines.get_visible_row_of_line_key(handle)
+        y = self.lines.get_visible_row_of_line_key(self.id_of(handle))
         return self.lines.render_line(y).text
 
     async def until(self, condition: Callable[[], object], description: str = "") -> None:
@@ -107,7 +111,7 @@ class OpenDashboard(NamedTuple):
 
     async def click_line(self, handle: str, times: int = 1) -> None:
         """Click an agent's line in the main list."""
-        await self.click_list_line(self.lines, handle, times=times)
+        await self.click_list_line(self.lines, self.id_of(handle), times=times)
 
     async def click_list_line(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line of any list, once its lines have stopped moving."""

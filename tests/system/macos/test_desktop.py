@@ -67,9 +67,9 @@ def test_keys_when_one_needs_fn_then_its_action_has_another():
 async def test_page_keys_when_pressed_without_fn_then_the_list_moves():
     async with open_scene(dict.fromkeys("abc", "o")) as window:
         await press(window, "ctrl+f")
-        assert window.lines.selected_key == "c-box"  # the last line
+        assert window.lines.selected_key == "row:c"  # the last line
         await press(window, "ctrl+b")
-        assert window.lines.selected_key == "a-box"
+        assert window.lines.selected_key == "row:a"
 
 
 @pytest.mark.parametrize(("platform", "agent_gets"), [("darwin", ""), ("linux", "^\\")])

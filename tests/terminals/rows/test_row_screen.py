@@ -74,11 +74,11 @@ class Rowed(NamedTuple):
     async def until_shown(self, words: str) -> None:
         await self.opened.until(lambda: self.wait_for_text(words), words)
 
-    async def until_line(self, key: str) -> None:
-        await self.opened.until(lambda: self.opened.lines.selected_key == key, f"its line is {key}")
-
-    async def until_listed(self, key: str) -> None:
-        await self.opened.until(lambda: key in self.opened.lines.line_keys, f"{key} has a line")
+    async def until_address(self, address: str) -> None:
+        """Wait until the list shows the terminal's agent with this address, and check that it is selected."""
+        lines, key = self.opened.lines, make_terminal_agent_id(self.row.id)
+        await self.opened.until(lambda: lines._lines[key].agent.address == address, f"its address is {address!r}")
+        assert lines.selected_key == key
 
     async def type(self, *keys: str) -> None:
         await self.opened.pilot.press(*keys)
@@ -147,22 +147,21 @@ async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that
 async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
         await one.until_shown("$")
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_terminal_agent_id(one.row.id))):
+        for said, address in (({"workspace_id": one.row.id}, "api-box"), (None, "")):
             put_entries(comm_home, api_box=said)
-            await one.until_line(key)
-            await one.type(*"echo ", *key[:3], "minus", "x", "enter")
-            await one.until_shown(f"\n{key[:3]}-x")
+            await one.until_address(address)
+            word = "api" if address else "row"
+            await one.type(*"echo ", *word, "minus", "x", "enter")
+            await one.until_shown(f"\n{word}-x")
             assert not one.says("known")
 
 
 async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_along(comm_home: Path) -> None:
     put_entries(comm_home, anna={}, zoe={})
     async with rowed(comm_home, *BASH, key="") as one:
-        lines = one.opened.lines
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_terminal_agent_id(one.row.id))):
+        for said, address in (({"workspace_id": one.row.id}, "api-box"), (None, "")):
             put_entries(comm_home, api_box=said)
-            await one.until_listed(key)
-            assert lines.selected_key == key
+            await one.until_address(address)
 
 
 async def test_keys_when_typed_then_each_reaches_the_agent_but_the_one_that_leaves(comm_home: Path) -> None:

@@ -94,7 +94,7 @@ async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_
         await one.until(lambda: one.engine.commands_of_type(OpenShell))
         monkeypatch.setattr(key_queue, "WAIT_SECS", 0.01)
         await burst(one, "jx")
-        assert (one.app.screen, one.lines.selected_key) == (one.nav, "a-box")
+        assert (one.app.screen, one.lines.selected_key) == (one.nav, "row:a")
         monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
         await burst(one, "j\rls")
         assert typed(one, "b") == "ls"
@@ -106,7 +106,7 @@ async def test_next_need_when_other_screens_lie_over_the_list_then_it_is_offered
         await burst(one, f"j{keys}")
         assert "1 asks   F9 go" in one.screen_text()
         await burst(one, "\x1b[20~")
-        assert (one.app.screen, one.lines.selected_key) == (one.nav, "a-box")
+        assert (one.app.screen, one.lines.selected_key) == (one.nav, "row:a")
 
 
 async def test_number_when_it_was_typed_before_its_question_was_shown_then_it_answers_nothing(monkeypatch):
@@ -122,7 +122,7 @@ async def test_number_when_it_was_typed_before_its_question_was_shown_then_it_an
 async def test_leave_key_when_pressed_once_then_it_leaves_and_twice_it_is_typed(key, name):
     async with open_scene(Slow(TWO), (50, 20)) as one:
         await burst(one, f"\rx{key}{key}y{key}j")
-        assert (typed(one, "a"), one.lines.selected_key) == (f"x{name}y", "b-box")
+        assert (typed(one, "a"), one.lines.selected_key) == (f"x{name}y", "row:b")
 
 
 async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing_is_typed(monkeypatch):
@@ -139,7 +139,7 @@ async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_
     async with open_scene(TWO) as one:
         await burst(one, f"\r{F12}")
         one.engine.show(Scene({"b": "o"}).fleet)
-        await one.until(lambda: one.lines.selected_key == "b-box")
+        await one.until(lambda: one.lines.selected_key == "row:b")
         await burst(one, F12)
         assert (typed(one, "b"), one.nav.is_typing_into_agent_terminal) == ("", False)
 
@@ -152,7 +152,7 @@ async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(
         await burst(one, "xq")
         assert (one.app.is_running, one.app.screen, one.nav.is_typing_into_agent_terminal) == (True, one.nav, False)
         await burst(one, f"{F12}j")
-        assert one.lines.selected_key == "b-box"
+        assert one.lines.selected_key == "row:b"
 
 
 def keys_of(**said):
@@ -167,7 +167,7 @@ async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the
         await burst(one, f"\r{F12}{BRACKET}\x1b[20~")
         assert "^g back to the list" in one.widget_text("#keys")
         await burst(one, "\x07j")
-        assert (typed(one, "a"), one.lines.selected_key) == ("F12^]F9", "b-box")
+        assert (typed(one, "a"), one.lines.selected_key) == ("F12^]F9", "row:b")
 
 
 def test_own_key_when_it_is_set_for_both_jobs_then_it_leaves_and_that_is_said():

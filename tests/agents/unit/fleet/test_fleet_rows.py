@@ -254,7 +254,7 @@ UNREAD = MappingProxyType({"web-box": InboxSummary(trust=MailCountStatus.COUNTED
 )
 def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fields):
     fleet = fleet_of(*rows, web_box=fields)._replace(mail=UNREAD)
-    line = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries["web-box"]
+    line = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries[get_roster(fleet).find("web-box").id]
     assert (line.state_label, line.why) == ("Starting", None)
     listed = as_json.serialize_agent(fleet, line.agent, NOW)
     assert (listed["state"], listed["summary"], listed["needs_you"]) == ("no signal", "starting", None)
@@ -272,7 +272,7 @@ def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fiel
 )
 def test_new_agent_when_it_stays_silent_or_ends_then_it_is_no_longer_starting(row, fields, age, label):
     listed = overview.build_agent_list_snapshot(fleet_of(row, web_box=fields), UserMarks(), NOW + age)
-    assert listed.entries["web-box"].state_label == label
+    assert listed.entries["row:ws-web-2"].state_label == label
 
 
 def test_start_time_when_read_from_the_id_of_a_run_then_it_is_when_the_id_was_made():

@@ -68,11 +68,11 @@ async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_b
         one.app.window_state.marks_file = file
         assert not file.update_preferences("row:a", {"note": "from there", "colour": "of a later version"})
         await press(one, "j", "N", *"[b]x", "tab", *"#ux", "enter", "p")
-        assert one.lines.line_keys[0] == "b-box"
+        assert one.lines.line_keys[0] == "row:b"
         assert "[b]x *" in one.line_of("b-box")
         assert "[b]x  #ux" in one.widget_text("#card")
         await press(one, "slash", *"#ux")
-        assert list(one.lines.line_keys) == ["b-box"]
+        assert list(one.lines.line_keys) == ["row:b"]
         await one.until(lambda: one.app.window_state.marks.get_agent_annotations("row:a").note)
     assert file.read().get_agent_annotations("row:b") == AgentAnnotations("[b]x", "#ux", pinned=True)
     assert file.read().get_saved_preference("colour", "row:a") == "of a later version"

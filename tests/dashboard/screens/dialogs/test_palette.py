@@ -163,7 +163,7 @@ async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_let
             opened.app.post_message(Key(key, key if len(key) == 1 else None))
         await opened.until(lambda: opened.app.screen.query_one("#filter").text == "mail")
         assert isinstance(opened.app.screen, EventsScreen)
-        assert opened.lines.selected_key == "idle07-box"
+        assert opened.lines.selected_key == "row:idle07"
 
 
 # -- the one table ----------------------------------------------------------------------------------------------------

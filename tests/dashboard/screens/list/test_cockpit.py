@@ -73,10 +73,10 @@ async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types
         assert "Nobody needs you" in one.widget_text("#top")
         await click_words(one, "backspace")
         await click_words(one, "1 done")
-        assert list(one.lines.line_keys) == ["docs-box"]
+        assert list(one.lines.line_keys) == ["row:docs"]
         await click_words(one, "1 done")
         await click_words(one, "2 working")
-        assert list(one.lines.line_keys) == ["api-box", "shop-box"]
+        assert list(one.lines.line_keys) == ["row:api", "row:shop"]
         await click_words(one, "● shop", times=2)
         await press(one, "q")
         await click_words(one, "back to the list")
@@ -179,11 +179,11 @@ async def test_number_when_it_is_pressed_twice_then_the_next_agents_question_is_
 async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_leaves_and_backspace_brings_it_back():
     async with open_scene({"z": "+ Done", "a": "* Busy"}) as one:
         await press(one, "d")
-        assert one.lines.line_keys[0] == "z-box"
+        assert one.lines.line_keys[0] == "row:z"
         await press(one, "j")
-        assert one.lines.line_keys[0] == one.lines.selected_key == "a-box"
+        assert one.lines.line_keys[0] == one.lines.selected_key == "row:a"
         await press(one, "backspace")
-        assert one.lines.line_keys[0] == one.lines.selected_key == "z-box"
+        assert one.lines.line_keys[0] == one.lines.selected_key == "row:z"
         assert "1 done" in one.widget_text("#top")
         assert not one.fleet.agents["z-box"].done
         await press(one, "d")
@@ -202,13 +202,13 @@ async def test_turn_when_it_ends_then_it_is_seen_only_in_a_terminal_that_was_ent
 
 async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_left():
     async with open_scene({"a": "* Busy", "b": "* Busy", "c": "o"}) as one:
-        await one.pilot.hover(one.lines, (5, one.lines.get_visible_row_of_line_key("b-box")))
+        await one.pilot.hover(one.lines, (5, one.lines.get_visible_row_of_line_key("row:b")))
         one.engine.put("c", "? make")
         await press(one)
-        assert list(one.lines.line_keys[:3]) == ["a-box", "b-box", "c-box"]
+        assert list(one.lines.line_keys[:3]) == ["row:a", "row:b", "row:c"]
         assert "1 asks" in one.widget_text("#top")
         await one.pilot.hover("#card")
-        await one.until(lambda: one.lines.line_keys[0] == "c-box")
+        await one.until(lambda: one.lines.line_keys[0] == "row:c")
 
 
 async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the_need():
@@ -217,7 +217,7 @@ async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the
             await press(one, "j", *keys.split())
             assert "1 asks" in one.screen_text().split("\n")[0], keys
             await press(one, "f9")
-            assert (one.app.screen, one.app.focused, one.lines.selected_key) == (one.nav, one.lines, "a-box"), keys
+            assert (one.app.screen, one.app.focused, one.lines.selected_key) == (one.nav, one.lines, "row:a"), keys
         assert [draft.text for draft in one.engine.drafts.values()] == ["hi"]
         assert one.engine.viewers["b"].typed == []
 
@@ -330,4 +330,4 @@ def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working
 async def test_filter_when_a_whole_name_is_typed_then_that_line_is_selected():
     async with open_scene({"docs": "o", "docs2": "* Links"}) as one:
         await press(one, "slash", *"docs", "enter")
-        assert one.lines.selected_key == "docs-box"
+        assert one.lines.selected_key == "row:docs"

@@ -171,5 +171,5 @@ async def test_wheel_when_turned_then_moves_the_list_only_over_the_list():
         for over in ("#fleet", "#terminal"):
             await one.pilot._post_mouse_events([MouseScrollDown], over, offset=(5, 3))
             await press(one)
-            assert one.lines.selected_key == "ask1-box"
+            assert one.lines.selected_key == "row:ask1"
         assert one.nav.scroll_offset.y == 0

@@ -9,7 +9,7 @@ AGENTS = {"api": "* Working", "blog": "* Working", "docs": "o", "shop": "o"}
 
 
 def order(opened):
-    return " ".join(key.removesuffix("-box") for key in opened.nav.selection.lines.line_keys[:4])
+    return " ".join(key.removeprefix("row:") for key in opened.nav.selection.lines.line_keys[:4])
 
 
 async def mark_one_while_others_change(opened):

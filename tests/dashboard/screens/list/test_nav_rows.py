@@ -122,7 +122,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
     monkeypatch.setattr(question, "READ_SECS", 0)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         row = await started(opened, comm_home, ("/bin/sh", "-c", ASKING))
-        await opened.until(lambda: "Api-box" in opened.lines.line_keys, "the join")
+        await opened.until(lambda: "Api-box" in opened.fleet.agents, "the join")
         opened.nav.select("Api-box")
         await opened.until(lambda: "1 2 answer" in opened.widget_text("#keys"), "the dialog")
         assert "rm -r build" in opened.screen_text()

@@ -142,7 +142,7 @@ async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_nei
         fleet = opened.engine.fleet
         agents = {handle: agent for handle, agent in fleet.agents.items() if handle != "ask2-box"}
         opened.engine.show(fleet._replace(agents=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")}))
-        await opened.until(lambda: opened.nav.selection.selected_entry_key == "ask3-box")
+        await opened.until(lambda: opened.nav.selection.selected_entry_key == "row:ask3")
         await press(opened)
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
         await press(opened, "1")
