@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import RowSnapshot
 
 CONNECT_SECS = 4.0
-"""How long to wait for a plugin or server to connect, after the engine's start or the agent's last state change."""
+"""How long to wait for a plugin or server to connect, after the engine or the agent starts, or its state changes."""
 RECOVER_SECS = 30.0
 """How long to wait for an interrupted delivery's route to reconnect, before its result counts as unknown."""
 SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
@@ -127,7 +127,7 @@ class PromptRouter:
         if (
             is_expected
             and not in_container
-            and self._core.home.clock.now() < max(self._began, report.since) + CONNECT_SECS
+            and self._core.home.clock.now() < max(self._began, agent.evidence.started, report.since) + CONNECT_SECS
         ):
             return UnavailableRoute(obstacle="it is not ready yet")
         if row is None:
