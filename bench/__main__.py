@@ -43,6 +43,9 @@ class _BenchmarkTimeoutError(Exception):
 
 
 def main() -> int:
+    if other_flags := {argument for argument in sys.argv[1:] if argument.startswith("-")} - {"--write", "--quick"}:
+        print(__doc__)
+        return 0 if other_flags <= {"-h", "--help"} else 2
     names = [argument for argument in sys.argv[1:] if not argument.startswith("-")] or _PARTS
     if unknown := set(names) - set(_PARTS):
         print(f"no such part: {', '.join(sorted(unknown))}; there are {', '.join(_PARTS)}")

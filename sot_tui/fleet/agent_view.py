@@ -234,6 +234,11 @@ class AgentView(_AgentParts):
         self._status = (moment.since, moment.until, status)
         return status
 
+    def status_expires_at(self, now: float) -> float:
+        """Return the next time at which its state may change without any news."""
+        cached = self._status
+        return cached[1] if cached and cached[0] <= now else now
+
     def continues_by_itself(self, now: float) -> bool:
         """Return whether a usage limit has stopped it, and its own timer is still to fire."""
         usage = self.evidence.usage

@@ -107,6 +107,8 @@ class TurnTracker:
         """Agents whose session's end was already reported. The registry may reflect it later."""
         self._needs: set[tuple[str, AttentionReason]] | None = None
         """None until the agents have been read in full."""
+        self._roster, self._rests_until = get_roster(fleet), now
+        """Until then, comparing this roster again would find nothing."""
         self.due_at = now
         """When to call `update` again, even if the fleet has not changed."""
         self.update(fleet, now)
@@ -114,12 +116,14 @@ class TurnTracker:
     def ignore_the_past(self, now: float, rows: Collection[str]) -> None:
         """Report nothing from before `now`. A dialog on the first screen of one of `rows` is assumed to be that old."""
         self._started_at, self._unread_rows = now, set(rows)
+        self._rests_until = now
 
     def update(self, fleet: Fleet, now: float) -> list[TurnEvent]:
         """Return the events since the last call."""
         before = self._fleet
+        is_at_rest = self._now <= now < self._rests_until and get_roster(fleet) is self._roster
         self._fleet, self._now, self.due_at = fleet, now, now + SETTLE_SECS
-        events = self._compare_turns(before) if self.kinds - {Turn.NEEDS} else []
+        events = self._compare_turns(before) if self.kinds - {Turn.NEEDS} and not is_at_rest else []
         return [*events, *self._compare_needs()]
 
     def is_current(self, fleet: Fleet, now: float) -> bool:
@@ -152,7 +156,8 @@ class TurnTracker:
         fleet, now = self._fleet, self._now
         earlier, self._histories = self._histories, {}
         events: list[TurnEvent] = []
-        for agent in get_roster(fleet):
+        self._roster, deadlines = get_roster(fleet), [float("inf")]
+        for agent in self._roster:
             if not agent.is_local or agent.is_user:
                 continue
             aliases, status = _list_aliases(agent), agent.status(now)
@@ -164,6 +169,9 @@ class TurnTracker:
                 events += self._examine(agent, status, history, before)
             for alias in aliases:
                 self._histories[alias] = history
+            is_settled = history.examined and status.reported is not State.LIMITED
+            deadlines.append(agent.status_expires_at(now) if is_settled else now)
+        self._rests_until = min(deadlines)
         events += self._find_ended_sessions(before, earlier)
         self._left = {key for key in self._left if key in fleet.agents and key not in fleet.sessions}
         self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen.source}

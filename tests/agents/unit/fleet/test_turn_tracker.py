@@ -2,9 +2,10 @@
 
 import pytest
 
-from sot_tui.agents.report import FILE, REPORT, SCREEN, StatusReport
+from sot_tui.agents.report import FILE, REPORT, SCREEN, BackgroundTask, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
+from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import Turn, TurnTracker, list_settled_needs
@@ -131,3 +132,15 @@ def test_wait_when_the_agent_is_idle_before_its_hooks_have_run_then_it_gives_the
 @pytest.mark.parametrize(("reason", "later", "count"), [("", 1, 0), ("", 7, 1), ("no credit", 1, 1)])
 def test_settled_needs_when_a_failure_has_no_reason_yet_then_it_is_held_back(reason, later, count):
     assert len(list(list_settled_needs(in_terminals("error", 0, reason), NOW + later))) == count
+
+
+def test_tracker_when_only_time_passes_then_a_background_command_still_expires():
+    row = in_terminals("done", 1).rows["r"]
+    command = BackgroundTask("c", "working", "make watch", NOW + 1, command=True)
+    fleet = EMPTY._replace(rows={"r": row._replace(report=row.report._replace(parts=(command,)))})
+    tracker = TurnTracker(EMPTY, NOW, ())
+    steps = [
+        [event.kind for event in tracker.update(fleet, NOW + later) if event.kind in STEPS]
+        for later in (1, COMMAND_SECS, COMMAND_SECS + 2)
+    ]
+    assert steps == [[Turn.STARTED], [], [Turn.ENDED]]

@@ -1,0 +1,18 @@
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.engine.prompts.routes import CONNECT_SECS, PromptRouter
+from sot_tui.fleet.queue_file import StoredPrompt
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import Fleet, RowSnapshot
+
+
+@pytest.mark.parametrize(("age", "route"), [(1, "none"), (CONNECT_SECS + 1, "keys")])
+def test_route_when_a_new_agent_has_not_reported_yet_then_its_plugin_is_awaited(age, route):
+    row = RowSnapshot("r", "r", "api", "/", "claude", "ready", is_agent=True, started=1000.0)
+    fleet, now = Fleet(host="box", rows={"r": row}), 0.0
+    core = SimpleNamespace(fleet=fleet, home=SimpleNamespace(clock=SimpleNamespace(now=lambda: now)))
+    router = PromptRouter(core, None, None, None, None)
+    now = row.started + age
+    assert router.choose_route(get_roster(fleet).find_in_terminal("r"), StoredPrompt("id", "go", now)).route_id == route
