@@ -11,12 +11,13 @@ import asyncio
 from collections import Counter
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.base import config, paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import AnswerAgentRequest, Command, EventTopic, ReadKeyboardOnlyDialogs
+from sot_tui.engine.answers.open_requests import EngineCommandRunner, OpenRequests, PendingRequestWithAgent
+from sot_tui.engine.client import EventTopic
 from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
@@ -24,7 +25,7 @@ from sot_tui.fleet.labels import build_agent_label
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import KEYS, MAIL, PendingAgentRequest
+from sot_tui.fleet.values import KEYS, MAIL
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
@@ -38,9 +39,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.pushing import PushService
-    from sot_tui.fleet.agent_view import AgentView
 
-T = TypeVar("T")
 
 REAPPEAR_SECS = 20.0
 """How long after startup a request pushed by the previous engine may still reappear."""
@@ -49,20 +48,6 @@ SETTLE_SECS = 1.5
 REMOVE_RETRY_SECS = 10.0
 LOG_PREFIX = "by a push button"
 TEST_TAP_MESSAGE = "Your tap arrived. Buttons work."
-
-
-class EngineCommandRunner(Protocol):
-    """A callable that runs an engine command and returns its result."""
-
-    async def __call__(self, command: Command[T]) -> T:
-        """Run the command."""
-
-
-class PendingRequestWithAgent(NamedTuple):
-    """A pending request and the agent that made it."""
-
-    request: PendingAgentRequest
-    agent: AgentView
 
 
 class PhoneButtonService:
@@ -74,19 +59,12 @@ class PhoneButtonService:
     def __init__(
         self, core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, setup: switch.PhoneAnswerSettings
     ) -> None:
-        self._core, self._home, self._run_command, self._pusher, self._setup = (
-            core,
-            core.home,
-            run_command,
-            pusher,
-            setup,
-        )
+        self._core, self._home, self._pusher, self._setup = core, core.home, pusher, setup
         self._target, self._offers = pusher.sender.target, PushedButtonRegistry({})
         self._path = f"{paths.tui_state_folder(core.environ)}/buttons.json"
         self._changed, self._tapped = asyncio.Event(), asyncio.Event()
         self._taps: dict[str, str] = {}
-        self._dialogs: dict[tuple[object, ...], float | PendingRequestWithAgent] = {}
-        """For each dialog without an answer channel: when it appeared, and later the request read from it."""
+        self._requests = OpenRequests(core, run_command)
         self._missed: set[str] = set()
         """Needs that the previous engine pushed and this one has not seen yet."""
         self._started_at, self._retry_at, self._failures = core.home.clock.monotonic(), 0.0, 0
@@ -130,51 +108,15 @@ class PhoneButtonService:
     # Pending requests
 
     def _collect_pending_requests(self) -> dict[str, PendingRequestWithAgent]:
-        fleet = self._core.fleet
-        agents = get_roster(fleet) if fleet.requests else ()
-        needs = [PendingRequestWithAgent(request, agent) for agent in agents for request in agent.requests]
-        needs += [need for need in self._dialogs.values() if isinstance(need, PendingRequestWithAgent)]
-        for request in fleet.get_mail(fleet.operator).questions:
-            needs.append(PendingRequestWithAgent(request, get_roster(fleet).at_address(request.session)))
         waiting = {
             switch.hash_secret((pending.id, pending.session, pending.lines, pending.options)): PendingRequestWithAgent(
                 pending, agent
             )
-            for pending, agent in needs
+            for pending, agent in self._requests.list_all()
         }
         is_early = self._home.clock.monotonic() < self._started_at + REAPPEAR_SECS
         self._missed = self._missed - waiting.keys() if is_early else set()
         return waiting
-
-    async def _read_dialogs_from_screens(self) -> None:
-        """Read the open dialogs that can only be answered by typing, so that they can be pushed to the phone.
-
-        They are read from the agents' screens, which may resize the terminal. So each dialog is read only once, after
-        it has been open for a while.
-        """
-        fleet, now = self._core.fleet, self._home.clock.monotonic()
-        shown: dict[tuple[object, ...], PendingRequestWithAgent] = {}
-        for row in fleet.rows.values():
-            agent = get_roster(fleet).find_in_terminal(row.id)
-            if agent and unhooked_needs.is_showing_dialog(agent) and not agent.requests:
-                verdict = agent.status(self._home.clock.now())
-                unread = PendingAgentRequest(
-                    f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ()
-                )
-                shown[row.id, verdict.since, verdict.summary, row.screen.says] = PendingRequestWithAgent(unread, agent)
-        self._dialogs = {key: self._dialogs.get(key, now) for key in shown}
-        cutoff = now - (SETTLE_SECS if fleet.away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS)
-        if due := [
-            key
-            for key, since in self._dialogs.items()
-            if not isinstance(since, PendingRequestWithAgent) and since <= cutoff
-        ]:
-            by_session = {
-                request.session: request for _, request in (await self._run_command(ReadKeyboardOnlyDialogs())).requests
-            }
-            for key in due:
-                request, agent = shown[key]
-                self._dialogs[key] = PendingRequestWithAgent(by_session.get(request.session, request), agent)
 
     def _seconds_until_push(self, need: PendingRequestWithAgent, tapped: bool) -> float | None:
         """Return the seconds until an agent's request should be pushed to the phone, or None if it should not be."""
@@ -197,7 +139,9 @@ class PhoneButtonService:
     async def _push_requests_forever(self, mark_healthy: Callable[[], None]) -> None:
         while True:
             self._changed.clear()
-            await self._read_dialogs_from_screens()
+            await self._requests.refresh(
+                SETTLE_SECS if self._core.fleet.away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS
+            )
             waiting, pushed = self._collect_pending_requests(), self._offers.get_already_pushed_request_keys()
             tries, tapped = (
                 Counter(offer.need for offer in self._offers.all),
@@ -229,19 +173,17 @@ class PhoneButtonService:
                 continue
             budget.needs_wait = has_work
             mark_healthy()
-            # A dialog that has not been read yet may have been pushed already.
-            has_unread_dialogs = not all(
-                isinstance(dialog, PendingRequestWithAgent) for dialog in self._dialogs.values()
-            )
+            # A request that has not been read yet may have been pushed already.
+            is_incomplete = self._requests.is_incomplete
             outdated = self._offers.list_pushes_to_remove_from_phone(
                 self._collect_pending_requests().keys() | self._missed
             )
-            if outdated and not (has_work or has_unread_dialogs) and self._home.clock.monotonic() >= self._remove_at:
+            if outdated and not (has_work or is_incomplete) and self._home.clock.monotonic() >= self._remove_at:
                 await self._remove_phone_notification(outdated[0])
                 continue
             should_poll = has_work or outdated or self._missed or 0 in due.values()  # 0 means held by quiet hours
             await wait_for_event(
-                self._changed, 0.5 if has_unread_dialogs or any(due.values()) else 2 if should_poll else None
+                self._changed, 0.5 if is_incomplete or any(due.values()) else 2 if should_poll else None
             )
 
     async def _remove_phone_notification(self, offer: PushWithButtonsRecord) -> None:
@@ -366,9 +308,7 @@ class PhoneButtonService:
             self._offers.mark_button_tap_handled(offer, "")
         else:
             await self._save_offered_buttons()
-            need = waiting[offer.need]
-            outcome = await self._run_command(AnswerAgentRequest(need.request.id, (number,)))
-            self._dialogs = {key: dialog for key, dialog in self._dialogs.items() if dialog != need}
+            outcome = await self._requests.answer(waiting[offer.need], number)
             self._offers.mark_button_tap_handled(
                 offer, "" if outcome.good else f"Too late or refused: {sanitize_line(outcome.sentence, 400)}"
             )

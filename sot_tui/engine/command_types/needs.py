@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from sot_tui.engine.command_types.command import (
     READS,
     USER_ONLY,
@@ -13,6 +15,9 @@ from sot_tui.engine.command_types.command import (
 )
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.values import PendingAgentRequest  # noqa: TC001  (the wire reads field types at run time)
+
+if TYPE_CHECKING:
+    from sot_tui.wake.choices import ParsedDialog
 
 
 @frozen
@@ -53,6 +58,11 @@ class TerminalDialogContent(ResultWithErrorField):
     """Whether the row's terminal is too small to show the whole dialog."""
     effects: tuple[str, ...] = ()
     """The effect of each key (`agents/doors/effects.py`); empty from an older engine."""
+
+    @classmethod
+    def from_parsed(cls, dialog: ParsedDialog) -> TerminalDialogContent:
+        labels = () if dialog.numbered else dialog.labels
+        return cls(dialog.lines, dialog.option_number_keys, "", labels, dialog.is_truncated, dialog.option_effects)
 
 
 @frozen

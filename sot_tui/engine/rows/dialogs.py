@@ -58,14 +58,7 @@ class TerminalDialogController:
         dialog = await self.read_parsed_dialog(rows, key, enlarge=enlarge)
         if isinstance(dialog, str):
             return TerminalDialogContent(fault=dialog)
-        return TerminalDialogContent(
-            dialog.lines,
-            dialog.option_number_keys,
-            "",
-            () if dialog.numbered else dialog.labels,
-            dialog.is_truncated,
-            dialog.option_effects,
-        )
+        return TerminalDialogContent.from_parsed(dialog)
 
     async def read_parsed_dialog(self, rows: RowManager, key: str, *, enlarge: bool) -> ParsedDialog | str:
         """Return the dialog on an agent's screen, parsed with all of its options, or an error message."""

@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import PendingAgentRequest
     from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
 
@@ -35,12 +34,10 @@ class TextAnswerDialog(Dialog[bool]):
     WHERE = KeyContext.ANSWER
     AUTO_FOCUS = "#own-text"
 
-    def __init__(
-        self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion, request: PendingAgentRequest
-    ) -> None:
+    def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
         super().__init__(window_state)
-        self._line, self._question, self._request = line, question, request
-        self._slot = f"{UNSENT_PROMPT}answer-{request.id}"
+        self._line, self._question, self._request = line, question, question.request
+        self._slot = f"{UNSENT_PROMPT}answer-{question.request.id}"
         self._is_sending = False
 
     def compose(self) -> ComposeResult:

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.doors.effects import DENY
 from sot_tui.agents.doors.request_form import PERMISSION
-from sot_tui.engine.client import ReadDialogInEnlargedTerminal, ReadTerminalDialog
+from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import wording
-from sot_tui.screens.requests import guards, questions, rows, sending
+from sot_tui.screens.requests import guards, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 from sot_tui.screens.terminal.pane import ShownQuestionState
 
@@ -76,9 +76,7 @@ class QuestionAnswerer:
             return []
         if asked.question is None and self._pane.display:
             return []
-        can_tick = (
-            asked.underlying_request is not None and asked.underlying_request.several and self._are_answers_visible
-        )
+        can_tick = asked.question is not None and asked.question.request.several and self._are_answers_visible
         step = "" if asked.fully_visible or can_tick else "show question"
         return rows.build_answer_key_hints(asked.question, step, can_submit=self.has_ticked_options)
 
@@ -94,10 +92,10 @@ class QuestionAnswerer:
     @property
     def free_text_key_hint_label(self) -> str:
         """The label of the key hint for a free-text answer. Empty if the shown request accepts none."""
-        request = self._pane.shown_question.underlying_request
-        if request is None or not request.words:
+        question = self._pane.shown_question.question
+        if question is None or not question.request.words:
             return ""
-        return "no, say why" if request.kind == PERMISSION else "own answer"
+        return "no, say why" if question.request.kind == PERMISSION else "own answer"
 
     def _explain_why_no_question_is_shown(self, line: AgentListEntry) -> str:
         machine = self._window_state.machine_state_for_entry(line)
@@ -117,7 +115,7 @@ class QuestionAnswerer:
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
         by_mail = line.agent.status(now).fact == "question" and asked.question is None
-        if asked.underlying_request is None and (by_mail or line.agent.row is None):
+        if not asked.is_reported and (by_mail or line.agent.row is None):
             return wording.explain_how_to_answer_question(line, now)
         return ""
 
@@ -177,12 +175,13 @@ class QuestionAnswerer:
         self._in_flight.add(line.identity)
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 
-    async def _choose_and_send_answer(self, line: AgentListEntry, question: AgentQuestion | None, key: str) -> None:
+    async def _choose_and_send_answer(self, line: AgentListEntry, shown: AgentQuestion | None, key: str) -> None:
         """Send the answer that `key` stands for. If `key` is empty, first show the question full screen to get one."""
         try:
-            if question is None or (question.dialog and question.dialog.cut and key != NO_KEY):
-                question = await self._read_question_from_terminal(line, whole=key != NO_KEY)
-            if question is None:
+            machine = self._window_state.machine_state_for_entry(line)
+            question = await sending.fetch_question(machine, line, shown, whole=key != NO_KEY)
+            if isinstance(question, CommandOutcome):
+                machine.show_command_result(question)
                 return
             key = key or await self._ask_for_answer_on_full_screen(line, question)
             if key == TERMINAL_KEY:
@@ -192,20 +191,6 @@ class QuestionAnswerer:
         finally:
             self._in_flight.discard(line.identity)
             self._screen.update_key_hint_line()
-
-    async def _read_question_from_terminal(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
-        machine = self._window_state.machine_state_for_entry(line)
-        row = line.agent.row
-        if row is None:
-            self._window_state.show_command_result(sending.make_too_late_to_answer_outcome(line))
-            return None
-        dialog = await machine.client.run_command(
-            ReadDialogInEnlargedTerminal(row.id) if whole else ReadTerminalDialog(row.id)
-        )
-        if dialog.fault:
-            self._window_state.show_error(f"{line.name}: {dialog.fault}")
-            return None
-        return questions.question_from_dialog(dialog)
 
     async def _ask_for_answer_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
         from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen  # noqa: PLC0415  (not in the first frame)
@@ -224,10 +209,8 @@ class QuestionAnswerer:
         from sot_tui.screens.dialogs.own_words import TextAnswerDialog  # noqa: PLC0415  (not in the first frame)
 
         window_state = self._window_state.machine_state_for_entry(line)
-        if answer.effect == FREE_TEXT and question.request:
-            return await self._screen.push_screen_and_await_result(
-                TextAnswerDialog(window_state, line, question, question.request)
-            )
+        if answer.effect == FREE_TEXT:
+            return await self._screen.push_screen_and_await_result(TextAnswerDialog(window_state, line, question))
         if answer.needs_confirmation and not await self._ask_user_to_confirm_answer(line, question, answer):
             return False
         keys = window_state.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
@@ -243,11 +226,7 @@ class QuestionAnswerer:
         window_state, opened_at = self._window_state.machine_state_for_entry(line), monotonic()
         text = answer.confirmation
         title, verb, effect = text.question.format(line.name), text.verb, text.effect
-        about = (
-            question.request.title
-            if question.request
-            else wording.format_agent_summary(window_state.fleet, line, window_state.now())
-        )
+        about = question.request.title or wording.format_agent_summary(window_state.fleet, line, window_state.now())
         facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
         if not await self._screen.push_screen_and_await_result(ConfirmDialog(window_state, title, facts, verb)):
             return False
@@ -268,9 +247,9 @@ class QuestionAnswerer:
         current = window_state.find_agent_list_entry(line.identity)
         if current is None or answer.key in question.unfinished:
             return
-        if question.dialog and is_startup_dialog(question.dialog.lines):
+        if question.is_from_screen and is_startup_dialog(request.lines):
             return  # another may follow within seconds, and the user's next digit is meant for that one
-        if request is None:
+        if question.is_from_screen:
             # A question that the agent reports now is a new one. Only the registry lags behind the answer.
             if current.agent.status(window_state.now()).fact:
                 window_state.record_user_answered_agent(current.agent.id)

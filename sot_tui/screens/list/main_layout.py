@@ -13,7 +13,7 @@ from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data
-from sot_tui.screens.requests.questions import question_from_request
+from sot_tui.screens.requests.questions import find_reported_question
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -69,10 +69,9 @@ class AgentListScreenLayout:
 
     def _count_rows_of_edit(self, line: AgentListEntry, width: int) -> int:
         """Return the height of the edit that an agent asks for, or 0 if it asks something else."""
-        waiting = line.agent.answerable_requests(self._window_state.machine_state_for_entry(line).now())
-        if not waiting or waiting[0].body_format != "diff":
+        question = find_reported_question(line.agent, self._window_state.machine_state_for_entry(line).now())
+        if question is None or question.request.body_format != "diff":
             return 0
-        question = question_from_request(waiting[0], line.agent.work_folder)
         return self.pane.request_view.count_rows_needed_for_question(question, width)
 
     def get_focused_terminal_size(self, covered_rows: int = 0) -> tuple[int, int]:

@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.doors import effects
 from sot_tui.agents.doors.request_form import NO, QUESTION
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.values import KEYS, PendingAgentRequest
 from sot_tui.screens.requests import confirmations
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalDialogContent
-    from sot_tui.fleet.values import PendingAgentRequest
+    from sot_tui.fleet.agent_view import AgentView
 
 NO_KEY, SUBMIT_KEY, TERMINAL_KEY = str(effects.NO_NUMBER), "enter", "terminal"
 """`TERMINAL_KEY` is not an answer: it stands for the line that leads to the agent's terminal."""
@@ -50,8 +51,13 @@ class AgentQuestion(NamedTuple):
     lines: tuple[str, ...]
     answers: tuple[AnswerOption, ...]
     """Empty if only the agent's terminal can answer it."""
-    request: PendingAgentRequest | None = None
-    dialog: TerminalDialogContent | None = None
+    request: PendingAgentRequest
+    is_from_screen: bool = False
+    """Whether it was read from the terminal. Then its request has no id, and is identified by its exact lines."""
+    is_cut: bool = False
+    """Whether the terminal is too small to show all of it."""
+    lacks_numbers: bool = False
+    """Whether the terminal shows its options without numbers."""
     unfinished: frozenset[str] = frozenset()
     """The keys after which a dialog stays open, because they only tick a box or open a field in it."""
     project: str = ""
@@ -79,6 +85,17 @@ class AgentQuestion(NamedTuple):
     def free_text_answer(self) -> AnswerOption | None:
         """The answer that opens the free-text field, if there is one."""
         return next((answer for answer in self.answers if answer.effect == FREE_TEXT), None)
+
+
+def find_reported_question(agent: AgentView, now: float) -> AgentQuestion | None:
+    """Return an agent's next question, if it is known without reading its screen."""
+    waiting = agent.answerable_requests(now)
+    return question_from_request(waiting[0], agent.work_folder) if waiting else None
+
+
+def question_from_summary(summary: str) -> AgentQuestion:
+    """Build a question without answers, for a request of which only a summary is known."""
+    return question_from_request(PendingAgentRequest("", "", "", 0.0, "", summary, (), ()))
 
 
 def question_from_request(request: PendingAgentRequest, project: str = "") -> AgentQuestion:
@@ -114,8 +131,11 @@ def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_text_and_options(dialog)
     known = dialog.effects or [effects.classify_option_effect_by_label(label.partition("\n")[0]) for label in labels]
     wordings = (confirmations.describe_lasting_answer(dialog.lines, label) for label in labels)
-    answers = map(AnswerOption, dialog.keys, labels, known, wordings)
-    return AgentQuestion(lines, (*answers, AnswerOption(NO_KEY, NO, effects.DENY)), None, dialog)
+    answers = (*map(AnswerOption, dialog.keys, labels, known, wordings), AnswerOption(NO_KEY, NO, effects.DENY))
+    request = PendingAgentRequest("", "", KEYS, 0.0, "dialog", "", dialog.lines, labels, effects=tuple(known))
+    return AgentQuestion(
+        lines, answers, request, is_from_screen=True, is_cut=dialog.cut, lacks_numbers=bool(dialog.labels)
+    )
 
 
 def find_line_range_of_each_option(dialog: TerminalDialogContent) -> list[range]:

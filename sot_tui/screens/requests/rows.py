@@ -44,13 +44,13 @@ def render_question_text(
 ) -> tuple[RenderedQuestionLine, ...]:
     """Render a question's text as screen rows. With `tinted`, the changed lines of a diff get a coloured background."""
     room, request = max(8, width - len(_INDENT) - 1), question.request
-    body_format = request.body_format if request else ""
-    start = request.body_start if request and body_format in {"diff", "markdown"} else len(question.lines)
+    body_format = request.body_format
+    start = request.body_start if body_format in {"diff", "markdown"} else len(question.lines)
     rendered = []
-    if request and request.asker:
+    if request.asker:
         rendered += _render_plain_text([f"Asked by {request.asker}, not by the main agent"], room, "b")
     head, body = question.lines[:start], question.lines[start:]
-    if request and body_format == "diff":
+    if body_format == "diff":
         head, body = shorten_edit(request, question.project)
     rendered += _render_plain_text(head[:1], room, "$state-blocked") + _render_plain_text(head[1:], room)
     if body:
@@ -117,7 +117,7 @@ def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] =
                 )
             )
         else:
-            rows += _render_option(answer, max(8, width - len(_INDENT) - 1), ticks, is_dialog=bool(question.dialog))
+            rows += _render_option(answer, max(8, width - len(_INDENT) - 1), ticks, is_dialog=question.is_from_screen)
     return rows
 
 
@@ -146,7 +146,7 @@ def render_answer_hints_below_dialog(question: AgentQuestion, width: int) -> lis
 
     They list answer keys that the dialog does not show, and say which answers have a lasting effect.
     """
-    if question.dialog and question.dialog.labels:
+    if question.lacks_numbers:
         return render_answers(question, width)
     lacks_no = question.answers_to_display == question.answers
     rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []

@@ -1,18 +1,46 @@
-"""Sends the user's answer to an agent, and reports the result using the agent's name in the list."""
+"""Fetches an agent's question and sends the answer. No other screen code knows which command each source needs."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome
+from sot_tui.engine.client import (
+    AnswerAgentRequest,
+    AnswerDialog,
+    CommandOutcome,
+    ReadDialogInEnlargedTerminal,
+    ReadTerminalDialog,
+)
 from sot_tui.fleet.values import State
 from sot_tui.screens.requests.edits import make_relative
+from sot_tui.screens.requests.questions import question_from_dialog
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
+
+
+async def fetch_question(
+    window_state: WindowState, line: AgentListEntry, shown: AgentQuestion | None, *, whole: bool
+) -> AgentQuestion | CommandOutcome:
+    """Return the question to answer, or the error to show. It is `shown`, unless that is missing or cut off.
+
+    Reading the `whole` question may enlarge the agent's terminal. A refusal does not need that.
+    """
+    if shown and not (shown.is_cut and whole):
+        return shown
+    if (row := line.agent.row) is None:
+        return make_too_late_to_answer_outcome(line)
+    dialog = await window_state.client.run_command(
+        ReadDialogInEnlargedTerminal(row.id) if whole else ReadTerminalDialog(row.id)
+    )
+    return (
+        CommandOutcome(good=False, sentence=f"{line.name}: {dialog.fault}")
+        if dialog.fault
+        else question_from_dialog(dialog)
+    )
 
 
 def is_question_still_open(window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> bool:
@@ -22,7 +50,7 @@ def is_question_still_open(window_state: WindowState, line: AgentListEntry, ques
     checks separately that the terminal still shows the same question.
     """
     fleet = window_state.fleet
-    if question.request:
+    if not question.is_from_screen:
         return question.request in (*fleet.requests.values(), *fleet.get_mail(fleet.operator).questions)
     current = window_state.find_agent_list_entry(line.agent.id)
     return current is not None and current.state is State.BLOCKED
@@ -43,17 +71,17 @@ async def send_answer(
     if not is_question_still_open(window_state, line, question):
         return make_too_late_to_answer_outcome(line)
     try:
-        if question.request:
+        if not question.is_from_screen:
             outcome = await window_state.client.run_command(
                 AnswerAgentRequest(question.request.id, tuple(map(int, keys)), text)
             )
-        elif row and question.dialog:
-            outcome = await window_state.client.run_command(AnswerDialog(row.id, keys[0], question.dialog.lines))
+        elif row:
+            outcome = await window_state.client.run_command(AnswerDialog(row.id, keys[0], question.request.lines))
         else:
             return make_too_late_to_answer_outcome(line)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     message = outcome.format_with_name(line.name, line.agent.mention, row.label if row else "")
-    for path in question.request.paths if question.request else ():
+    for path in question.request.paths:
         message = message.replace(path, make_relative(path, question.project))
     return CommandOutcome(outcome.good, message)

@@ -15,7 +15,7 @@ class TickedOptions:
     """Stores the ticked options of each request. If a request changes but keeps its id, its ticks are cleared."""
 
     def __init__(self) -> None:
-        self._keys: dict[PendingAgentRequest | None, frozenset[str]] = {}
+        self._keys: dict[PendingAgentRequest, frozenset[str]] = {}
 
     def list_ticked_option_keys(self, question: AgentQuestion | None) -> tuple[str, ...]:
         """Return the keys of the ticked options, in order."""

@@ -40,7 +40,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import PendingAgentRequest
     from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.terminal.question import DetectedTerminalDialog
     from sot_tui.screens.window_state import WindowState
@@ -59,12 +58,9 @@ class ShownQuestionState(NamedTuple):
     """Whether it is on the screen, and every row of it has been."""
 
     @property
-    def underlying_request(self) -> PendingAgentRequest | None:
-        """The request that the agent sent through its hook or server to ask this question.
-
-        None if the question was only read from the terminal's screen, and is answered by sending keys.
-        """
-        return self.question.request if self.question else None
+    def is_reported(self) -> bool:
+        """Whether there is a question that is known without the agent's screen."""
+        return self.question is not None and not self.question.is_from_screen
 
 
 class AgentPane(Horizontal):
@@ -220,7 +216,7 @@ class AgentPane(Horizontal):
             placeholder = wording.format_last_known_agent_state(
                 fleet, line, now, outage.format_headline_and_reason(self._window_state.local_machine_time())
             )
-        elif line is not None and not asked.underlying_request and not has_body:
+        elif line is not None and not asked.is_reported and not has_body:
             reason = view.not_live.sentence if view.not_live else ""
             placeholder = Content("\n").join(
                 [
@@ -271,7 +267,7 @@ class AgentPane(Horizontal):
             return "" if self.conversation.frame.at_end else "more below ↓"
         if snapshot is None or not view.display:
             return "last screen" if view.not_live and view.not_live.screen else ""
-        if asked.underlying_request and view.is_typing:
+        if asked.is_reported and view.is_typing:
             return "its question is in the list"
         if view.rows_scrolled_up:
             return f"{show.pluralize(view.rows_scrolled_up, 'line')} back"
@@ -296,7 +292,7 @@ class AgentPane(Horizontal):
         self.conversation.display = False
         has_terminal = entered or view.current_snapshot is not None or view.is_opening or view.is_live
         if request and not entered:
-            is_mail = request.request is not None and request.request.door == MAIL
+            is_mail = request.request.door == MAIL
             view.display = (
                 has_terminal and (dialog is not None or is_mail) and self._does_question_fit_in_pane(request, width)
             )
@@ -322,8 +318,7 @@ class AgentPane(Horizontal):
         view, asked = self.view, dialog.question
         footer = rows.render_answer_hints_below_dialog(asked, width)
         room = self._rows_between_header_and_panel() - len(footer)
-        is_cut = asked.dialog is not None and asked.dialog.cut
-        if not (is_cut or self.is_entered) and (dialog.columns > width or len(dialog.rows) > room):
+        if not (asked.is_cut or self.is_entered) and (dialog.columns > width or len(dialog.rows) > room):
             view.display = self._does_question_fit_in_pane(asked, width)
             view.hide_rows_starting_at(dialog.rows.start)
             return self._show_question_in_question_view(asked, width)
@@ -333,7 +328,7 @@ class AgentPane(Horizontal):
         shown = view.map_terminal_rows_to_dashboard_rows(dialog.rows, dialog.columns)
         if shown:
             self._keys_by_row = {shown.start + row - dialog.rows.start: key for row, key in dialog.keys_by_row.items()}
-        return ShownQuestionState(asked, self._is_question_fully_visible() and bool(shown) and not is_cut), shown
+        return ShownQuestionState(asked, self._is_question_fully_visible() and bool(shown) and not asked.is_cut), shown
 
     def _show_question_below_conversation(
         self, line: AgentListEntry, request: AgentQuestion | None, width: int

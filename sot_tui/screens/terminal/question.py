@@ -39,14 +39,7 @@ def detect_dialog_on_screen(screen: ScreenSnapshot) -> DetectedTerminalDialog | 
     offer = choices.parse_dialog(screen)
     if offer is None:
         return None
-    dialog = TerminalDialogContent(
-        offer.lines,
-        offer.option_number_keys,
-        "",
-        () if offer.numbered else offer.labels,
-        offer.is_truncated,
-        offer.option_effects,
-    )
+    dialog = TerminalDialogContent.from_parsed(offer)
     unfinished = frozenset(key for key in offer.option_number_keys if offer.does_option_keep_dialog_open(int(key) - 1))
     texts = read_screen_lines(screen)
     row_of_line = _map_lines_to_screen_rows(offer.lines, texts)

@@ -25,7 +25,6 @@ from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.requests import questions, rows
-from sot_tui.screens.requests.questions import AgentQuestion
 from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
@@ -191,11 +190,8 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         fleet, now = machine.fleet, machine.now()
         if line.state is not State.BLOCKED:
             return Content("")
-        waiting = line.agent.answerable_requests(now)
-        asked = (
-            questions.question_from_request(waiting[0], line.agent.work_folder)
-            if waiting
-            else AgentQuestion((wording.format_agent_summary(fleet, line, now),), ())
+        asked = questions.find_reported_question(line.agent, now) or questions.question_from_summary(
+            wording.format_agent_summary(fleet, line, now)
         )
         text = rows.render_question_text(asked, width, tinted=not self.app.native_ansi_color)
         shown = text[: max(1, height * 2 // 3 - 1)]
