@@ -32,14 +32,15 @@ KEY_EDGES = (
 TURN_DETECTORS = {
     "the tracker": r"class (StateChangeTracker|TurnTracker)\b",
     "alerts": r"class WaitingAgentDetector\b",
-    "pushes": r"def _should_push_without_hook\b",
+    "pushes": r"(?s)def _should_push_without_hook\b.*session_report\.says",
     "prompt queue": r"\bwas_busy and\b",
     "git status": r"class _AgentFolderAndActivity\b",
     "pull requests": r"def _get_last_pull_request_mention_time\b",
     "unfinished turns": r"def record_turn_start_or_end\b",
     "watched turns": r"class FocusedPaneTurnTracker\b",
-    "wait": r"def check_whether_turn_has_ended\b",
+    "wait": r"(?s)def check_whether_turn_has_ended\b.*State\.IDLE",
 }
+"""Each sign is a rule of that place's own for when a turn has ended or a need has settled."""
 JOB_FILES = r"engine/(jobs/|merges/|pulls/(?!polling)|(maintenance/)?on_change)"
 """Each of these files that starts tasks of its own is a job runner."""
 PROMPT_CARRIERS = r"\b(SendPrompt|StoredPrompt|QueuedPrompt|DeliveryResult|PromptSender|send_prompt\w*)\b"
