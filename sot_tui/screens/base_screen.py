@@ -142,9 +142,14 @@ class BaseScreen(PatchedScreen[T]):
     async def action_act(self, name: str, key: str = "") -> None:
         """Run the named action, or show why it is refused. Keys, clicks and the palette all go through here."""
         if self.check_action_allowed(name):
-            result = getattr(self, f"action_{name}")(*([key] if key else []))
+            result = getattr(self.get_action_owner(name), f"action_{name}")(*([key] if key else []))
             if isawaitable(result):
                 await result
+
+    def get_action_owner(self, name: str) -> object:
+        """Return the object that has the method `action_NAME`."""
+        del name
+        return self
 
     def check_action_allowed(self, name: str) -> bool:
         """Return whether an action is possible now. If it is not, show the reason on the message line."""

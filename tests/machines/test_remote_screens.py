@@ -93,7 +93,7 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
 
         atlas.disconnect()
         await sees(opened, "atlas offline")
-        opened.nav.action_history()
+        opened.nav.opening.action_history()
         await sees(opened, "Conversations on atlas  not available")
 
 

@@ -7,7 +7,7 @@ banner above the last good list, never as an empty list. Other screens are impor
 from __future__ import annotations
 
 import asyncio
-from functools import partialmethod
+from functools import cached_property, partialmethod
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -22,7 +22,6 @@ from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
-from sot_tui.screens.checks.line_text import prefers_pull_request
 from sot_tui.screens.checks.summary import format_summary_banner
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.list.agent_list import AgentList
@@ -50,6 +49,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
+    from sot_tui.screens.list.opening import OpeningActions
     from sot_tui.screens.machines.connections import MachineConnections
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
@@ -262,7 +262,7 @@ class AgentListScreen(BaseScreen[None]):
         if what == "messages":
             machines = self.window_state.machines.values()
             machine = next((machine for machine in machines if machine.unopened_message_count), self.window_state)
-            self._open_inbox(machine, machine.fleet.operator)
+            self.opening.open_inbox(machine, machine.fleet.operator)
         elif what == "machines":
             self.action_machines()
         elif what == "unsent":
@@ -333,7 +333,7 @@ class AgentListScreen(BaseScreen[None]):
         elif session := self.selection.selected_external_session:
             self._jump_to_tmux_pane(line, session)
         elif line.agent.is_registered:
-            self.action_messages()
+            self.opening.action_messages()
 
     def action_scroll_back(self) -> None:
         self.action_open(types=False)
@@ -587,98 +587,20 @@ class AgentListScreen(BaseScreen[None]):
 
     # -- actions: other screens --------------------------------------------------------------------------------------
 
-    def action_messages(self) -> None:
-        line, machine = self.selection.selected_entry, self.selection.selected_agent_machine_state
-        self._seen.mark_seen(line, explicit=False)
-        self._open_inbox(machine, line.agent.address if line else machine.fleet.operator)
+    @cached_property
+    def opening(self) -> OpeningActions:
+        from sot_tui.screens.list.opening import OpeningActions
 
-    def _open_inbox(self, machine: WindowState, handle: str) -> None:
-        from sot_tui.screens.messages.mail import InboxScreen
+        return OpeningActions(self, self.selection, self._seen, self.terminal_size, self.go_to)
 
-        self.app.push_screen(InboxScreen(machine, handle))
+    def get_action_owner(self, name: str) -> object:
+        return self if hasattr(self, f"action_{name}") else self.opening
 
     def action_compose(self) -> AwaitMount:
         return self.selection.selected_agent_machine_state.open("new_message")
 
     def action_broadcast(self) -> AwaitMount:
         return self.selection.selected_agent_machine_state.open("broadcast")
-
-    def action_changes(self) -> None:
-        from sot_tui.screens.changes.screen import ChangesScreen
-
-        line = self.selection.get_selected_entry_or_raise()
-        self._seen.mark_seen(line, explicit=False)
-        folder = line.agent.work_folder
-        self.app.push_screen(
-            ChangesScreen(self.selection.selected_agent_machine_state, self.selection.identity, line.name, folder)
-        )
-
-    def action_review(self) -> None:
-        from sot_tui.screens.changes.review_request import request_or_cancel_review
-
-        machine, line = self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise()
-        self.start_worker(lambda: request_or_cancel_review(self, machine, line))
-
-    def action_merge(self) -> None:
-        from sot_tui.screens.merging.opening import open_merge_dialog
-
-        open_merge_dialog(self.app, self.window_state, self.selection.marked_or_selected_entries)
-
-    def action_feedback(self) -> None:
-        from sot_tui.screens.checks.dialog import CheckDialog
-        from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
-
-        machine, line = self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise()
-        dialog = PullRequestFeedbackDialog if prefers_pull_request(line, machine.now()) else CheckDialog
-        self.app.push_screen(dialog(machine, self.selection.identity))
-
-    def action_merge_queue(self) -> None:
-        from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
-
-        self.app.push_screen(MergeQueueDialog(self.window_state))
-
-    def action_details(self) -> None:
-        from sot_tui.screens.dialogs.details import AgentDetailsDialog
-
-        self.app.push_screen(AgentDetailsDialog(self.selection.selected_agent_machine_state, self.selection.identity))
-
-    def action_rename(self) -> None:
-        from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
-
-        self.app.push_screen(
-            NameAndNoteDialog(
-                self.window_state, self.selection.identity, self.selection.get_selected_entry_or_raise().name
-            )
-        )
-
-    def action_queue(self) -> None:
-        from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
-
-        line = self.selection.get_selected_entry_or_raise()
-        machine = self.selection.selected_agent_machine_state
-        self.app.push_screen(PromptQueueDialog(machine, line))
-
-    def action_locks(self) -> None:
-        from sot_tui.screens.locks import LocksScreen
-
-        self.app.push_screen(LocksScreen(self.selection.selected_agent_machine_state))
-
-    def action_events(self) -> None:
-        from sot_tui.screens.events import EventsScreen
-
-        self.app.push_screen(EventsScreen(self.selection.selected_agent_machine_state))
-
-    def action_history(self) -> None:
-        self._open_history(finished=False)
-
-    def action_finished_work(self) -> None:
-        self._open_history(finished=True)
-
-    def _open_history(self, *, finished: bool) -> None:
-        from sot_tui.screens.history.opening import open_history
-
-        machine = self.selection.selected_agent_machine_state
-        open_history(self.app, self.terminal_size(), self.go_to, machine, finished=finished)
 
     @work(group=OPENING, exit_on_error=False)
     async def action_set_up_project(self) -> None:

@@ -8,9 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import CommandOutcome, SendPrompt
-from sot_tui.screens.machines.status import CONNECTING, NEEDS_UPGRADE, OFFLINE, MachineOutage
 from sot_tui.screens.prompts.sending import remove_delivered_recipient_from_draft
-from sot_tui.wire.machines.status import ConnectionState
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -22,11 +20,6 @@ if TYPE_CHECKING:
 
 POLL_SECS = 5.0
 """How often the list is read again, to pick up `sot-tui machine add` and `remove`."""
-_OUTAGE_WORDS = {
-    ConnectionState.CONNECTING: CONNECTING,
-    ConnectionState.LOST: OFFLINE,
-    ConnectionState.NEEDS_UPGRADE: NEEDS_UPGRADE,
-}
 
 
 class MachineConnections:
@@ -114,6 +107,7 @@ class MachineConnections:
 
     def _add_client_for_remote_machine(self, machine: RemoteMachine) -> None:
         from sot_tui.engine.machines.client import RemoteEngineClient  # noqa: PLC0415  (slow, and seldom needed)
+        from sot_tui.screens.machines.status import OUTAGE_WORDS, MachineOutage  # noqa: PLC0415  (as above)
 
         client = self.clients[machine.name] = RemoteEngineClient(
             self.home, self.environ, machine, readonly=self._readonly, why_not_user=self._why_not_user
@@ -126,7 +120,7 @@ class MachineConnections:
                 state.outage = None
             else:
                 since_there = status.since + client.now() - self.home.clock.now()
-                words = _OUTAGE_WORDS[status.state]
+                words = OUTAGE_WORDS[status.state]
                 state.outage = MachineOutage(client.machine.name, words, status.reason, status.since, since_there)
             self._changed()
 

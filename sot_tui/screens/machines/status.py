@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.wire.machines.status import ConnectionState
 
 
 class MachineOutage(NamedTuple):
@@ -27,3 +28,8 @@ class MachineOutage(NamedTuple):
 
 
 CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
+OUTAGE_WORDS = {
+    ConnectionState.CONNECTING: CONNECTING,
+    ConnectionState.LOST: OFFLINE,
+    ConnectionState.NEEDS_UPGRADE: NEEDS_UPGRADE,
+}

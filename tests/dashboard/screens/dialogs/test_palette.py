@@ -25,6 +25,7 @@ from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.dialogs.theme import ThemePicker
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.list.opening import OpeningActions
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
@@ -173,7 +174,8 @@ async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_let
     "action", [action for action in TABLE if action.where in SCREENS], ids=lambda a: f"{a.where.name}-{a.name}"
 )
 def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: actions.UserAction) -> None:
-    assert callable(getattr(SCREENS[action.where], f"action_{action.name}"))
+    owners = [SCREENS[action.where], *[OpeningActions] * (action.where is KeyContext.AGENTS)]
+    assert sum(callable(getattr(owner, f"action_{action.name}", None)) for owner in owners) == 1
     assert SCREENS[action.where].WHERE is action.where
 
 

@@ -1,0 +1,119 @@
+"""The list's actions that open another screen on the selected agent. Each imports its screen late."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.screens.checks.line_text import prefers_pull_request
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.list.seen import SeenWorkTracker
+    from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.window_state import WindowState
+
+
+class OpeningActions:
+    """Opens screens for the selection. `terminal_size` and `go_to` are for an agent that is resumed from one."""
+
+    def __init__(
+        self,
+        screen: BaseScreen[None],
+        selection: AgentSelection,
+        seen: SeenWorkTracker,
+        terminal_size: Callable[[], tuple[int, int]],
+        go_to: Callable[[str], None],
+    ) -> None:
+        self._screen, self._selection, self._seen = screen, selection, seen
+        self._terminal_size, self._go_to = terminal_size, go_to
+
+    @property
+    def _machine(self) -> WindowState:
+        return self._selection.selected_agent_machine_state
+
+    def action_messages(self) -> None:
+        line, machine = self._selection.selected_entry, self._machine
+        self._seen.mark_seen(line, explicit=False)
+        self.open_inbox(machine, line.agent.address if line else machine.fleet.operator)
+
+    def open_inbox(self, machine: WindowState, handle: str) -> None:
+        from sot_tui.screens.messages.mail import InboxScreen
+
+        self._screen.app.push_screen(InboxScreen(machine, handle))
+
+    def action_changes(self) -> None:
+        from sot_tui.screens.changes.screen import ChangesScreen
+
+        line = self._selection.get_selected_entry_or_raise()
+        self._seen.mark_seen(line, explicit=False)
+        folder = line.agent.work_folder
+        self._screen.app.push_screen(ChangesScreen(self._machine, self._selection.identity, line.name, folder))
+
+    def action_review(self) -> None:
+        from sot_tui.screens.changes.review_request import request_or_cancel_review
+
+        machine, line = self._machine, self._selection.get_selected_entry_or_raise()
+        self._screen.start_worker(lambda: request_or_cancel_review(self._screen, machine, line))
+
+    def action_merge(self) -> None:
+        from sot_tui.screens.merging.opening import open_merge_dialog
+
+        open_merge_dialog(self._screen.app, self._screen.window_state, self._selection.marked_or_selected_entries)
+
+    def action_feedback(self) -> None:
+        from sot_tui.screens.checks.dialog import CheckDialog
+        from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
+
+        machine, line = self._machine, self._selection.get_selected_entry_or_raise()
+        dialog = PullRequestFeedbackDialog if prefers_pull_request(line, machine.now()) else CheckDialog
+        self._screen.app.push_screen(dialog(machine, self._selection.identity))
+
+    def action_merge_queue(self) -> None:
+        from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
+
+        self._screen.app.push_screen(MergeQueueDialog(self._screen.window_state))
+
+    def action_details(self) -> None:
+        from sot_tui.screens.dialogs.details import AgentDetailsDialog
+
+        self._screen.app.push_screen(AgentDetailsDialog(self._machine, self._selection.identity))
+
+    def action_rename(self) -> None:
+        from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
+
+        self._screen.app.push_screen(
+            NameAndNoteDialog(
+                self._screen.window_state, self._selection.identity, self._selection.get_selected_entry_or_raise().name
+            )
+        )
+
+    def action_queue(self) -> None:
+        from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
+
+        line = self._selection.get_selected_entry_or_raise()
+        machine = self._machine
+        self._screen.app.push_screen(PromptQueueDialog(machine, line))
+
+    def action_locks(self) -> None:
+        from sot_tui.screens.locks import LocksScreen
+
+        self._screen.app.push_screen(LocksScreen(self._machine))
+
+    def action_events(self) -> None:
+        from sot_tui.screens.events import EventsScreen
+
+        self._screen.app.push_screen(EventsScreen(self._machine))
+
+    def action_history(self) -> None:
+        self._open_history(finished=False)
+
+    def action_finished_work(self) -> None:
+        self._open_history(finished=True)
+
+    def _open_history(self, *, finished: bool) -> None:
+        from sot_tui.screens.history.opening import open_history
+
+        machine = self._machine
+        open_history(self._screen.app, self._terminal_size(), self._go_to, machine, finished=finished)
