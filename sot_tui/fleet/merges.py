@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 
+from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (the decoder reads annotations)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ class MergeQueueEntry(NamedTuple):
 
     id: str
     agent: str
-    """The agent's stable key. The agent may be gone, so `name` is kept too."""
+    """The agent's id. The agent may be gone, so `name` is kept too."""
     name: str
     branch: str
     target: str
@@ -54,6 +55,19 @@ class MergeQueueEntry(NamedTuple):
     def is_unresolved(self) -> bool:
         """Whether the merge is waiting or running, or has failed and the user has not dealt with the failure yet."""
         return self.is_pending or self.state is MergeState.FAILED
+
+
+class MergedTask(NamedTuple):
+    """A checked agent that was removed after its work was merged. Its text is untrusted."""
+
+    name: str
+    kind: str
+    folder: str
+    check: WorkCheck
+    started: float
+    """When its terminal started; 0 if it had none."""
+    commit: str = ""
+    """The commit that the merge moved its target to."""
 
 
 def count_pending_merges(merges: Mapping[str, MergeQueueEntry]) -> int:

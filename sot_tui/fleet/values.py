@@ -13,7 +13,7 @@ from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
-from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
+from sot_tui.fleet.merges import MergedTask, MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.status.reviews import AgentReview  # noqa: TC001  (as above)
@@ -458,7 +458,7 @@ class Fleet(NamedTuple):
     unwoken: Mapping[str, MailNoticeFailure] = MappingProxyType({})
     """Why the rows with unread mail are not woken, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
-    """The sessions discovered on this machine, by the list key of the entry that each belongs to."""
+    """The sessions discovered on this machine, by the id of the agent that each belongs to."""
     links: Mapping[str, HandleSessionLink] = MappingProxyType({})
     """The session and process linked to each handle."""
     requests: Mapping[str, PendingAgentRequest] = MappingProxyType({})
@@ -488,6 +488,8 @@ class Fleet(NamedTuple):
     reviews: Mapping[str, AgentReview] = MappingProxyType({})
     """The reviews that were requested from agents, by work folder."""
     absence: Absence = Absence()
+    merged_tasks: Mapping[str, MergedTask] = MappingProxyType({})
+    """Those since this engine started, by the id that their agent had."""
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""

@@ -4,13 +4,17 @@ import re
 
 import pytest
 
+from sot_tui.base.git.check import WorkCheck
 from sot_tui.engine.checks import pushes
-from sot_tui.fleet.values import Absence
+from sot_tui.fleet.checks import morning
+from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
+from sot_tui.fleet.values import Absence, Fleet
 from sot_tui.screens.checks.pauses import InputPauses
 from tests.checks.test_tries import heard, start_task
 from tests.checks.workshop import wait_for_check
 from tests.merging.queue_driver import restart_after_kill
 from tests.support.machine import until
+from tests.support.screens.real_engine import put_entries
 from tests.system.live.conftest import topic
 
 __all__ = ["heard", "topic"]
@@ -119,3 +123,40 @@ def test_long_pause_at_an_open_dashboard_is_an_absence_until_the_next_key():
     pauses.note_input(9000)
     pauses.note_input(9100)
     assert pauses.find_last(9200) == Absence(1000, 9000)
+
+
+def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_only_removed(
+    project, shop, machine, open_dashboard
+):
+    names = ("landed", "dropped", "kept")
+    for name in names:
+        project.save(shop.add(name, {}), {name: "x\n"})
+    machine.start()
+    shop.report("landed", "working")
+    wait_for_check("landed", "after_turn")
+    for name in names:
+        shop.report(name)
+        wait_for_check(name, "passed")
+    window = open_dashboard(80, 24)
+    window.wait_for_text("3 passed")
+    put_entries(project.box.comm, dropped=None)
+    window.wait_for_text("2 passed")
+    project.merge("landed", "--yes")
+    put_entries(project.box.comm, landed=None)
+    window.wait_for_text("1 merged  1 passed")
+
+    put_entries(project.box.comm, kept=None)
+    window.wait_for_text_gone("kept")
+    window.press("W")
+    window.wait_for_text("1 merged")
+    window.until(lambda: re.search("landed +merged", window.text()), "its line")
+
+
+def test_summary_has_the_cost_of_merged_tasks_unless_they_were_undone_or_finished_at_another_time():
+    def task(finished_at, commit):
+        return MergedTask("shop/a", "claude", "/src/a", WorkCheck(finished_at=finished_at, cost=1.5), 0.0, commit)
+
+    tasks = {"early": task(9000, "a"), "night": task(15000, "b"), "undone": task(15000, "c"), "late": task(30000, "d")}
+    undone = MergeQueueEntry("1", "undone", "", "", "", state=MergeState.UNDONE, commit="c")
+    results = morning.list_results(Fleet(merged_tasks=tasks, merges={"1": undone}), Absence(10000, 20000), 40000)
+    assert (morning.format_counts(results), morning.format_total_cost(results)) == (["1 merged"], "$1.50")

@@ -57,12 +57,16 @@ class CheckPushes:
         if any(_goes_on(result, now) for result in results):
             self._busy_at = now
             return state
-        finished = [result for result in results if get_current_check(result.agent, now)]
-        keys = [f"{FINISHED}:summary:{result.agent.id}:{result.at:.3f}" for result in finished]
+        finished = {item.agent.id: item.at for item in results if item.agent and get_current_check(item.agent, now)}
+        keys = [f"{FINISHED}:summary:{agent_id}:{at:.3f}" for agent_id, at in finished.items()]
         new = [key for key in keys if key not in state.needs]
-        if not new or now - max(self._busy_at, *(result.at for result in finished)) < QUIET_SECS:
+        if not new or now - max(self._busy_at, *finished.values()) < QUIET_SECS:
             return state
-        failed = [labels.display_name(fleet, item.agent) for item in results if item.outcome is TaskOutcome.FAILED]
+        failed = [
+            labels.display_name(fleet, item.agent)
+            for item in results
+            if item.agent and item.outcome is TaskOutcome.FAILED
+        ]
         parts = (", ".join(morning.format_counts(results)), morning.format_total_cost(results))
         body = ". ".join(filter(None, (*parts, f"Failed: {', '.join(failed)}" if failed else "")))
         return _mark_as_pushed(self._add(state, new[0], "While you were away", body, now), new)
@@ -80,7 +84,8 @@ def _mark_as_pushed(state: PushQueueState, keys: Iterable[str]) -> PushQueueStat
 
 def _goes_on(result: morning.TaskResult, now: float) -> bool:
     """Return whether more results will come without the user. A task that waits for another does not count itself."""
-    agent = result.agent
+    if (agent := result.agent) is None:
+        return False
     if task := agent.planned:
         return not task.held_since and 0 < task.when.at - now < LONGEST_WAIT_SECS
     if result.outcome is TaskOutcome.WORKING:

@@ -17,6 +17,7 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.checks import tries
 from sot_tui.engine.checks.jobs import CheckJobs
 from sot_tui.engine.checks.lapses import LapseDetector
+from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.features import add_service
 from sot_tui.engine.home.home_scan import MessageFolderScanner
@@ -64,6 +65,7 @@ class CheckService:
     def __init__(self, core: EngineCore) -> None:
         self._core, self._clock, self._store = core, core.home.clock, core.get(CheckStore)
         self._jobs, self._tries, self._lapses = core.get(CheckJobs), tries.TrySender(core), LapseDetector()
+        self._merged = MergedTaskTracker(core)
         self._places: dict[str, _Place] = {}
         self._missing_since: dict[str, float] = {}
         self._taken: set[str] = set()
@@ -171,6 +173,7 @@ class CheckService:
         await self._store.save()
         if checks != self._core.fleet.checks:
             self._core.update_fleet(checks=checks)
+        await self._merged.update()
 
     def _forget_what_is_gone(self, agents: list[AgentView]) -> None:
         store, now = self._store, self._clock.monotonic()

@@ -1,4 +1,4 @@
-"""Sums up what happened to the listed agents and planned tasks while the user was away. No I/O."""
+"""Sums up what happened to the listed agents and the planned and merged tasks while the user was away. No I/O."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import explain_check
+from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values import State
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.merges import MergedTask
     from sot_tui.fleet.values import Absence, Fleet
 
 LONG_ABSENCE_SECS = 1800.0
@@ -28,6 +30,7 @@ _MARGIN_SECS = 1800.0
 class TaskOutcome(Enum):
     """In the order of the summary."""
 
+    MERGED = "merged"
     PASSED = "passed"
     FAILED = "failed"
     ASKS = "asks"
@@ -50,15 +53,19 @@ _BY_STATE = {
 
 
 class TaskResult(NamedTuple):
-    agent: AgentView
+    agent: AgentView | None
+    """None if it was merged and removed."""
     outcome: TaskOutcome
     at: float
     detail: str
+    merged: MergedTask | None = None
 
     @property
     def cost(self) -> float | None:
         """What the agent says that its conversation has cost, in dollars."""
-        return read_cost(self.agent)
+        if self.merged:
+            return self.merged.check.cost
+        return read_cost(self.agent) if self.agent else None
 
 
 def read_cost(agent: AgentView) -> float | None:
@@ -84,20 +91,44 @@ def find_result(agent: AgentView, now: float) -> TaskResult | None:
     return TaskResult(agent, _BY_STATE[status.state], status.since or 0.0, status.summary)
 
 
+def has_tasks(fleet: Fleet) -> bool:
+    """Return whether there is anything that a summary could count."""
+    return bool(fleet.checks or fleet.planned or fleet.merged_tasks)
+
+
 def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]:
     """Return the results of an absence. There are none unless a task was planned or its work was to be checked."""
-    if not absence.since or not (fleet.checks or fleet.planned):
+    if not absence.since or not has_tasks(fleet):
         return []
     until, results = absence.until or float("inf"), []
     for agent in get_roster(fleet).listed:
         if result := find_result(agent, now):
             is_ongoing = result.outcome in {TaskOutcome.WORKING, TaskOutcome.NOT_STARTED}
             at = agent.planned.planned_at if agent.planned else result.at
-            if agent.check and agent.row and absence.since - _MARGIN_SECS <= agent.row.started <= until:
-                at = min(at, until) if at < until + _MARGIN_SECS else at
+            if agent.check and agent.row:
+                at = _allow_late_finish(absence, agent.row.started, at)
             if at <= until and (is_ongoing or at >= int(absence.since)):
                 results.append(result)
-    return results if any(result.agent.check or result.agent.planned for result in results) else []
+    results += _list_merged_results(fleet, absence)
+    agents = (result.agent for result in results)
+    return results if any(not agent or agent.check or agent.planned for agent in agents) else []
+
+
+def _allow_late_finish(absence: Absence, started: float, finished: float) -> float:
+    """Return when a task counts as finished. One that began with an absence may take a little longer than that."""
+    until = absence.until or float("inf")
+    is_its_task = absence.since - _MARGIN_SECS <= started <= until
+    return min(finished, until) if is_its_task and finished < until + _MARGIN_SECS else finished
+
+
+def _list_merged_results(fleet: Fleet, absence: Absence) -> list[TaskResult]:
+    undone = {merge.commit for merge in fleet.merges.values() if merge.state is MergeState.UNDONE}
+    until, results = absence.until or float("inf"), []
+    for agent_id, task in fleet.merged_tasks.items():
+        at = _allow_late_finish(absence, task.started, task.check.finished_at)
+        if int(absence.since) <= at <= until and task.commit not in undone and not get_roster(fleet).find(agent_id):
+            results.append(TaskResult(None, TaskOutcome.MERGED, task.check.finished_at, "", task))
+    return results
 
 
 def format_absence(absence: Absence, now: float) -> str:
@@ -109,7 +140,7 @@ def format_absence(absence: Absence, now: float) -> str:
 def format_counts(results: Sequence[TaskResult]) -> list[str]:
     """Return phrases such as `14 passed` and `1 asks`."""
     counts, phrases = Counter(result.outcome for result in results), []
-    passes = (result.agent.check for result in results if result.outcome is TaskOutcome.PASSED)
+    passes = (result.agent.check for result in results if result.agent and result.outcome is TaskOutcome.PASSED)
     flagged = sum(bool(check and check.changed_tests) for check in passes)
     for outcome in filter(counts.get, TaskOutcome):
         word = "ask" if outcome is TaskOutcome.ASKS and counts[outcome] > 1 else outcome.value
@@ -120,7 +151,7 @@ def format_counts(results: Sequence[TaskResult]) -> list[str]:
 
 def format_total_cost(results: Iterable[TaskResult]) -> str:
     """Return such as `$4.20`, or `$4.20 for 3 of 5 agents` if some agents report no cost. Empty if none does."""
-    costs = [result.cost for result in results if not result.agent.planned]
+    costs = [result.cost for result in results if result.outcome is not TaskOutcome.NOT_STARTED]
     if not (known := list(filter(None, costs))):
         return ""
     return f"${sum(known):,.2f}" + f" for {len(known)} of {len(costs)} agents" * (len(known) < len(costs))

@@ -34,12 +34,10 @@ def format_summary_banner(state: WindowState, width: int) -> Content:
     absences, is_needed = [], False
     for machine in state.machines.values():
         fleet, now = machine.fleet, machine.now()
-        if (fleet.checks or fleet.planned) and (
-            found := morning.list_results(fleet, absence := find_absence(machine), now)
-        ):
+        if morning.has_tasks(fleet) and (found := morning.list_results(fleet, absence := find_absence(machine), now)):
             results += found
             absences.append(absence)
-            recent = (result.agent for result in found if result.at >= int(absence.since))
+            recent = (result.agent for result in found if result.agent and result.at >= int(absence.since))
             is_needed = is_needed or any(get_reason_agent_needs_user(fleet, agent, now) for agent in recent)
     if not is_needed:
         return Content("")

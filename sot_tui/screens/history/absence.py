@@ -24,11 +24,17 @@ HEADING = "away"
 """The list key of the heading, with which those of the tasks begin."""
 _MAX_FILES = 200
 _SHORT = {TaskOutcome.BASE_FAILS: "base fails", TaskOutcome.NO_CHANGES: "no changes"}
-_STYLES = {TaskOutcome.PASSED: "done", TaskOutcome.FAILED: "warn", TaskOutcome.STOPPED: "warn"}
+_STYLES = {
+    TaskOutcome.MERGED: "done",
+    TaskOutcome.PASSED: "done",
+    TaskOutcome.FAILED: "warn",
+    TaskOutcome.STOPPED: "warn",
+}
 
 
 class _AbsenceTask(NamedTuple):
     name: str
+    kind: str
     result: morning.TaskResult
     turns: list[FinishedTask]
     """Oldest first."""
@@ -52,10 +58,13 @@ class _AbsenceTask(NamedTuple):
 
     def list_entries(self) -> list[TranscriptEntry]:
         agent = self.result.agent
-        attempt = f"try {agent.check.attempt} of {agent.check.tries}" if agent.check and agent.check.tries > 1 else ""
+        check = agent.check if agent else None
+        attempt = f"try {check.attempt} of {check.tries}" if check and check.tries > 1 else ""
         facts = " · ".join(filter(None, (self.result.outcome.value.capitalize(), attempt, self.time, self.cost)))
         entries = [TranscriptEntry(NOTE, f"{facts}\n{self.result.detail}".strip())]
         if not self.turns:
+            if agent is None:
+                return entries
             task = agent.planned.text if agent.planned else agent.row.task if agent.row else ""
             return [*entries, TranscriptEntry(PROMPT, task)]
         first, last = self.turns[0].conversation, self.turns[-1]
@@ -69,21 +78,23 @@ class _AbsenceTask(NamedTuple):
 
 
 class AbsenceSection:
-    """`tasks` has those that match the search terms, by list key, in the order of the agent list."""
+    """`tasks` has those that match the search terms, by list key, in the order of the agent list, merged last."""
 
     def __init__(self, machine: WindowState, turns: Sequence[FinishedTask], terms: tuple[str, ...]) -> None:
         absence, self._terms = find_absence(machine), terms
         self._title = morning.format_absence(absence, machine.now())
-        results = {result.agent.id: result for result in morning.list_results(machine.fleet, absence, machine.now())}
+        results = morning.list_results(machine.fleet, absence, machine.now())
+        by_id = {result.agent.id: result for result in results if result.agent}
+        lines = machine.agents_on_this_machine.entries.items()
+        named = [(line.label.name_and_title, line.agent.kind, by_id[key]) for key, line in lines if key in by_id]
+        named += [(result.merged.name, result.merged.kind, result) for result in results if result.merged]
         recent = sorted((turn for turn in turns if turn.ended >= int(absence.since)), key=lambda turn: turn.ended)
         self.tasks: dict[str, _AbsenceTask] = {}
-        for line in machine.agents_on_this_machine.entries.values():
-            if result := results.get(line.agent.id):
-                own = [turn for turn in recent if _is_turn_of(turn, result)]
-                task = _AbsenceTask(line.label.name_and_title, result, own)
-                text = "\n".join((task.name, task.word, *(entry.text for entry in task.list_entries())))
-                if not terms or text_search.contains_all_terms(text, terms):
-                    self.tasks[f"{HEADING}/{len(self.tasks)}"] = task
+        for name, kind, result in named:
+            task = _AbsenceTask(name, kind, result, [turn for turn in recent if _is_turn_of(turn, result)])
+            text = "\n".join((task.name, task.word, *(entry.text for entry in task.list_entries())))
+            if not terms or text_search.contains_all_terms(text, terms):
+                self.tasks[f"{HEADING}/{len(self.tasks)}"] = task
 
     def _format_totals(self) -> str:
         secs = sum(turn.secs for task in self.tasks.values() for turn in task.turns)
@@ -93,7 +104,7 @@ class AbsenceSection:
     def get_transcript(self, key: str) -> Transcript:
         if task := self.tasks.get(key):
             entries = tuple(entry for entry in task.list_entries() if entry.text)
-            return Transcript(task.result.agent.kind, excerpt=entries, search_terms=self._terms)
+            return Transcript(task.kind, excerpt=entries, search_terms=self._terms)
         counts = ", ".join(morning.format_counts([task.result for task in self.tasks.values()]))
         return Transcript("", excerpt=(TranscriptEntry(NOTE, f"{counts}\n{self._format_totals()}"),))
 
@@ -109,6 +120,8 @@ class AbsenceSection:
 
 def _is_turn_of(turn: FinishedTask, result: morning.TaskResult) -> bool:
     agent = result.agent
+    if agent is None:
+        return result.merged is not None and not turn.is_headless and turn.conversation.folder == result.merged.folder
     if agent.session:
         return turn.conversation.id == agent.session.id
     return not (agent.planned or turn.is_headless) and turn.conversation.folder == agent.work_folder

@@ -17,7 +17,7 @@ from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas
-from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.status.reviews import AgentReview
@@ -170,6 +170,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     planned=mapping(st.builds(PlannedTask, *[TEXT] * 7, when=WHEN, arguments=st.tuples(TEXT))),
     checks=mapping(st.builds(WorkCheck, st.sampled_from(CheckState), TEXT, NUMBER, changed_tests=st.tuples(TEXT))),
     reviews=mapping(st.builds(AgentReview, id=TEXT, open_findings=COUNT)),
+    merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), NUMBER, TEXT)),
     hand_overs=mapping(TEXT),
     absence=st.builds(Absence, NUMBER, NUMBER),
     lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),

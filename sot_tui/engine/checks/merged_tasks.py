@@ -1,0 +1,60 @@
+"""Remembers the checked agents that were merged and then removed, so that the summary of an absence counts them."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.errors import SotError
+from sot_tui.fleet import labels
+from sot_tui.fleet.merges import MergedTask
+from sot_tui.fleet.roster import get_roster
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.core import EngineCore
+
+MAX_TASKS = 100
+
+
+class MergedTaskTracker:
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self._listed: dict[str, MergedTask] = {}
+        """What to keep of each checked agent, should it turn out to be merged when it goes."""
+
+    async def update(self) -> None:
+        """Publish the agents that have gone since the last call and were merged, as `Fleet.merged_tasks`."""
+        core, fleet, earlier = self._core, self._core.fleet, self._listed
+        self._listed = {
+            agent.id: MergedTask(
+                labels.display_name(fleet, agent),
+                agent.kind,
+                agent.work_folder,
+                agent.check,
+                agent.row.started if agent.row else 0.0,
+            )
+            for agent in map(get_roster(fleet).find, fleet.checks)
+            if agent and agent.check and agent.check.finished_at
+        }
+        for agent_id, task in earlier.items():
+            if get_roster(fleet).find(agent_id):
+                continue
+            if commit := await core.pool.run(partial(_find_merge_commit, core.home, task)):
+                tasks = {**core.fleet.merged_tasks, agent_id: task._replace(commit=commit)}
+                core.update_fleet(merged_tasks=dict(list(tasks.items())[-MAX_TASKS:]))
+
+
+def _find_merge_commit(home: CommHome, task: MergedTask) -> str:
+    """Return the commit with which a task's last turn was merged, or "" if it is not known to be merged."""
+    from sot_tui.work.merge import records  # noqa: PLC0415  (not in the first frame)
+
+    folder, check = os.path.realpath(task.folder), task.check
+    with suppress(SotError, OSError):
+        for merge in reversed(records.read_merge_records(home, check.repository)):
+            if os.path.realpath(merge.folder) == folder and (parse_timestamp(merge.at) or 0) >= int(check.finished_at):
+                return merge.new if records.is_merge_in_target_branch(check.repository, merge) else ""
+    return ""
