@@ -1,26 +1,25 @@
-"""The client for an engine in another process, over any pair of streams to its control socket.
+"""The window client for an engine in another process on this machine.
 
-It keeps a full copy of the engine's snapshot of all agents (the fleet): one complete fetch, then one delta after each
-change notification. When the connection is lost, the fleet becomes read-only and gives the reason. A command that was
-sent but not answered may have run, so it is reported and never retried (RES-05).
+When the engine is silent or gone, the fleet becomes read-only and gives the reason; `window/host_or_client.py` then
+finds the next engine. A command that was sent but not answered may have run, so it is reported and never retried
+(RES-05).
 """
 
 from __future__ import annotations
 
 import asyncio
-import json
 import os
 from contextlib import suppress
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from sot_tui.base import about, json_values, peers
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
-from sot_tui.engine.daemon_channel import DaemonChannel, RequestNotSent, build_command_request
 from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.window_client import DaemonRefusal, RequestNotSent, UnknownToDaemon, WindowClient, raise_if_refused
 from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines.status import MachineUnreachable
@@ -39,11 +38,9 @@ HANDSHAKE_SECS = 3.0
 RESPONSE_SECS = 60.0
 """Timeout for a response. It covers the longest lock wait that the user can configure."""
 FETCH_PAUSE_SECS = 0.05
-"""Minimum pause between two fetches of the fleet."""
-FETCH_SECS = 2.0
-"""The fleet is also fetched this often, because its "last read" times change without a notification."""
+"""Minimum pause between two fetches of the fleet, from a daemon that cannot push it."""
 LATE_SECS = 5.0
-"""After this long without a fleet, the window warns that what it shows may be old."""
+"""When a fleet is this long overdue, the window warns that what it shows may be old."""
 
 
 @cache
@@ -63,7 +60,7 @@ class EngineConnectFailure(NamedTuple):
 async def connect_to_engine(
     home: CommHome, environ: Mapping[str, str], path: str, blocking: ThreadRunner
 ) -> EngineSocketClient | EngineConnectFailure:
-    """Connect to the engine that listens at `path` on this machine, and fetch its current state."""
+    """Connect to the engine that listens at `path` on this machine, and wait for its current state."""
     try:
         async with asyncio.timeout(HANDSHAKE_SECS):
             host = await blocking(lambda: names.get_configured_host_name(environ, home.procs))
@@ -84,7 +81,7 @@ async def connect_to_engine(
         return EngineConnectFailure(f"nobody answers at {path}", may_start_soon=True)
     except TimeoutError:
         return EngineConnectFailure(f"it does not answer within {HANDSHAKE_SECS:g} s")
-    except (MachineUnreachable, ValueError) as error:
+    except (MachineUnreachable, DaemonRefusal, ValueError) as error:
         return EngineConnectFailure(sanitize_line(f"what it says is not understood: {error}"))
     except OSError as error:
         return EngineConnectFailure(f"{path}: {error.strerror or error}")
@@ -92,7 +89,7 @@ async def connect_to_engine(
         return EngineConnectFailure(error.message)
 
 
-class EngineSocketClient(DaemonChannel):
+class EngineSocketClient(WindowClient):
     """One connection to an engine in another process. Call `handshake` first."""
 
     _too_large_message = "frame envelope is {size} bytes; cap is {limit}"
@@ -107,16 +104,17 @@ class EngineSocketClient(DaemonChannel):
     ) -> None:
         super().__init__()
         self._home, self._environ, self._blocking = home, environ, blocking
-        self._reader, self._writer = reader, writer
-        self.fleet = self._received = Fleet()
+        self._writer = writer
+        self.fleet = Fleet()
         """The engine's fleet, plus this window's own warnings."""
         self.why_stopped: Callable[[], str | None] = lambda: None
         """Returns a message if the engine's process is known to be stopped, else None."""
         self._listeners: list[Callable[[], None]] = []
-        self._changed = asyncio.Event()
+        self._changed, self._fleet_arrived = asyncio.Event(), asyncio.Event()
+        self._decoding_error: json_values.JsonDecodingError | None = None
         self._version_warning = ""
         self._own_warnings: tuple[ServiceFailure, ...] = ()
-        self._tasks = [asyncio.create_task(self._read_frames(), name="sot-remote-in")]
+        self._tasks = [asyncio.create_task(self._read_until_lost(reader), name="sot-remote-in")]
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
@@ -128,8 +126,11 @@ class EngineSocketClient(DaemonChannel):
         if stopped := self.why_stopped():
             return command.build_refusal(f"the engine cannot answer: {stopped}")
         try:
-            result = await self._request_json("tui.do", build_command_request(command))
-            return cast("T", json_values.decode_value(command.spec.result, result, lenient=True))
+            return await self.decode_result(command, await self.send_command(command))
+        except UnknownToDaemon as error:
+            return command.build_refusal(self._version_warning or str(error))
+        except DaemonRefusal as error:
+            return command.build_failure(str(error))
         except RequestNotSent as error:
             return command.build_refusal(error.message)
         except MachineUnreachable as error:
@@ -145,7 +146,7 @@ class EngineSocketClient(DaemonChannel):
                 await self._writer.wait_closed()
 
     async def handshake(self, host: str) -> str | None:
-        """Do the handshake, register as a dashboard window, and fetch the state of all agents.
+        """Do the handshake, register as a dashboard window, and wait for the state of all agents.
 
         If the engine refuses the connection, return its reason.
         """
@@ -178,11 +179,10 @@ class EngineSocketClient(DaemonChannel):
             )
             self._own_warnings = (ServiceFailure("upgrade", self._version_warning, self._home.clock.now()),)
         try:
-            await self._fetch_fleet()
+            await self._start_following()
         except json_values.JsonDecodingError as error:
             return self._version_warning or f"what it says is not understood ({error}): {advice}"
-        self._publish_fleet()
-        self._tasks.append(asyncio.create_task(self._follow_fleet_changes(), name="sot-remote-fleet"))
+        self._tasks.append(asyncio.create_task(self._warn_while_engine_is_silent(), name="sot-remote-late"))
         return None
 
     async def request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
@@ -192,58 +192,70 @@ class EngineSocketClient(DaemonChannel):
         except TimeoutError as error:
             raise MachineUnreachable(f"the engine did not answer within {RESPONSE_SECS:g} s") from error
 
-    async def _request_json(self, op: str, payload: Mapping[str, Any]) -> Any:
-        """Send a request and parse its reply's JSON text. Raises MachineUnreachable or ValueError."""
-        response, text = await self.request_and_collect_reply(op, payload)
-        if response.error_code in versions.UNKNOWN_COMMAND_CODES:
-            raise RequestNotSent(self._version_warning or response.error_message)
-        if response.error_message or not text:
-            raise MachineUnreachable(response.error_message or "the answer holds no text")
-        return json.loads(text)
-
     def _write(self, data: bytes) -> None:
         self._writer.write(data)
 
-    async def _read_frames(self) -> None:
+    async def _read_until_lost(self, reader: asyncio.StreamReader) -> None:
         try:
-            while (frame := wire.decode_frame((await self._reader.readuntil(b"\n"))[:-1])) is not None:
-                if frame.kind == "res":
-                    self._resolve_request(frame.number, frame.payload if isinstance(frame.payload, dict) else {})
-                elif frame.kind == "evt" and frame.op == "tui.changed":
-                    self._changed.set()
-            self._disconnect("what it says is no frame")
-        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, OSError):
+            with suppress(OSError):
+                await self._read_frames(reader)
+        except ValueError as error:
+            self._decoding_error = error if isinstance(error, json_values.JsonDecodingError) else None
+            self._disconnect(f"its fleet is not understood: {error}")
+        finally:
             self._disconnect("the engine is gone")
 
-    async def _follow_fleet_changes(self) -> None:
+    def _on_stray_line(self, _size: int) -> None:
+        self._disconnect("what it says is no frame")
+
+    def _on_event(self, op: str, _payload: dict[str, Any]) -> None:
+        if op == "tui.changed":
+            self._changed.set()
+
+    def _on_fleet(self) -> None:
+        self._fleet_arrived.set()
+        self._publish_fleet()
+
+    async def _start_following(self) -> None:
+        try:
+            await self.wait_for_fleet(self.follow_fleet())
+        except UnknownToDaemon:  # releases 5de0a98 and 59f187a cannot push
+            await self._fetch_fleet()
+            self._tasks.append(asyncio.create_task(self._fetch_after_each_change(), name="sot-remote-fleet"))
+        except MachineUnreachable as error:
+            raise self._decoding_error or error from None
+
+    async def _fetch_after_each_change(self) -> None:
         try:
             while True:
-                await wait_for_event(self._changed, FETCH_SECS)
+                await wait_for_event(self._changed, fleet_deltas.LOCAL_HEARTBEAT_SECS)
                 self._changed.clear()
-                warning = asyncio.create_task(self._warn_if_engine_unresponsive(), name="sot-remote-late")
-                try:
-                    await self._fetch_fleet()
-                finally:
-                    warning.cancel()
-                if not self.lost.is_set():
-                    self._publish_fleet()
+                await self._fetch_fleet()
                 await asyncio.sleep(FETCH_PAUSE_SECS)
-        except (MachineUnreachable, ValueError) as error:
+        except (MachineUnreachable, DaemonRefusal, ValueError) as error:
             self._disconnect(f"its fleet is not understood: {error}")
 
-    async def _warn_if_engine_unresponsive(self) -> None:
-        waited = 0
-        while not await wait_for_event(self.lost, 1):
-            waited += 1
-            if stopped := self.why_stopped():
+    async def _fetch_fleet(self) -> None:
+        response, text = await self.request_and_collect_reply("tui.state", {})
+        raise_if_refused(response)
+        await self._receive_delta(text)
+
+    async def _warn_while_engine_is_silent(self) -> None:
+        """It counts its rounds, not clock time, so that the time for which this process is suspended is ignored."""
+        overdue = 0
+        while True:
+            self._fleet_arrived.clear()
+            await wait_for_event(self._fleet_arrived, 1 if overdue else fleet_deltas.LOCAL_HEARTBEAT_SECS + 1)
+            overdue = 0 if self._fleet_arrived.is_set() else overdue + 1
+            if overdue >= RESPONSE_SECS:
+                self._disconnect(f"the engine did not answer within {RESPONSE_SECS:g} s")
+            if self.lost.is_set():
+                return
+            if overdue and (stopped := self.why_stopped()):
                 self._publish_fleet(f"the engine cannot answer: {stopped}")
-            elif waited >= LATE_SECS:
+            elif overdue >= LATE_SECS:
                 late = f"the engine has not answered for {LATE_SECS:g} s"
                 self._publish_fleet(f"{late}: what is shown may be old, and nothing is written")
-
-    async def _fetch_fleet(self) -> None:
-        delta = await self._request_json("tui.state", {})
-        self._received = fleet_deltas.apply_fleet_delta(self._received, delta)
 
     def _disconnect(self, reason: str) -> None:
         """End the connection, and fail every pending request."""

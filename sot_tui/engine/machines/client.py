@@ -13,21 +13,19 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 
-from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.engine.daemon_channel import RequestNotSent, build_command_request
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
-from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
-from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
+from sot_tui.engine.machines.ssh_connection import MachineListeners, SshDaemonConnection
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.window_client import DaemonRefusal, RequestNotSent, UnknownToDaemon
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry, user_check
-from sot_tui.wire import client as wire, versions
-from sot_tui.wire.machines import command_log, handshake, untrusted
+from sot_tui.wire.machines import command_log, handshake
 from sot_tui.wire.machines.status import (
     ConnectionState,
     LoginFailed,
@@ -41,7 +39,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command, TerminalViewer
-    from sot_tui.engine.daemon_channel import CollectedReply
+    from sot_tui.engine.window_client import CollectedReply
     from sot_tui.wire.machines.stored import RemoteMachine
 
 T = TypeVar("T")
@@ -55,8 +53,6 @@ STABLE_SECS = 30.0
 FATE_WAIT_SECS = 5.0
 """How long a command that was cut off waits for the machine to come back. After that, a notice reports its fate."""
 _READ_ONLY = "this dashboard is read-only"
-_INLINE_CHARS = 2000
-"""Longer JSON is decoded in a thread."""
 
 
 class LateCommandResultNotice(NamedTuple):
@@ -100,8 +96,7 @@ class RemoteEngineClient:
         self._clock_offset = 0.0
         self._connection: SshDaemonConnection | None = None
         self._daemon = handshake.RemoteDaemonInfo("", "", "")
-        self._delta_parts: list[str] = []
-        self._has_fleet, self._connected, self._retry_now = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self._connected, self._retry_now = asyncio.Event(), asyncio.Event()
         self._first_attempt_ended = asyncio.Event()
         self._terminals: dict[int, RemoteTerminal] = {}
         self._last_channel = 0
@@ -181,12 +176,11 @@ class RemoteEngineClient:
 
         Return the error that ended it, and the time at which the machine was last heard from.
         """
-        self._received, self._delta_parts = Fleet(), []
-        self._has_fleet.clear()
+        listeners = MachineListeners(self._receive_fleet, self._forward_terminal_event)
         try:
             host = await self._pool.run(lambda: names.get_configured_host_name(self._environ, self._home.procs))
             connection = await SshDaemonConnection.open(
-                self._home, self._environ, self.machine, self._handle_event, self._pool.run
+                self._home, self._environ, self.machine, listeners, self._pool.run
             )
         except SotError as error:
             return MachineUnreachable(error.message), self._home.clock.now()
@@ -213,13 +207,12 @@ class RemoteEngineClient:
         welcome = connection.send_request("hello", handshake.build_hello(own_host, is_dashboard=True))
         if is_user:
             connection.send_request("tui.window", {})  # the user counts as present there
-        following = connection.send_request("tui.follow", {})
+        following = connection.follow_fleet()
         self._daemon = handshake.parse_hello_response(self.machine, await welcome)
-        if error := wire.DaemonResponse(await following).error_message:
-            raise MachineUnreachable(sanitize_line(error, 200))
-        await wait_for_any_event(self._has_fleet, connection.lost)
-        if connection.lost.is_set():
-            raise connection.error
+        try:
+            await connection.wait_for_fleet(following)
+        except DaemonRefusal as error:
+            raise MachineUnreachable(sanitize_line(str(error), 200)) from error
 
     def _set_connection_status(self, status: MachineStatus) -> None:
         self._first_attempt_ended.set()
@@ -236,27 +229,8 @@ class RemoteEngineClient:
 
     # -- the agents' state ---------------------------------------------------------------------------------------------
 
-    async def _handle_event(self, op: str, payload: dict[str, Any]) -> None:
-        if op == "tui.terminal":
-            if terminal := self._terminals.get(payload.get("channel", 0)):
-                terminal.handle_daemon_event(payload)
-        elif op == "tui.delta":
-            await self._receive_fleet_delta_part(payload)
-
-    async def _receive_fleet_delta_part(self, payload: dict[str, Any]) -> None:
-        text, now = payload.get("json"), untrusted.sanitize_json_value(payload.get("now"))
-        if not isinstance(text, str) or not text:
-            raise ValueError("a change holds no text")
-        self._delta_parts.append(text)
-        if sum(max(len(part), 1 << 16) for part in self._delta_parts) > untrusted.REPLY_CHARS:
-            raise ValueError("a change is too long")
-        if now is None:
-            return
-        self._clock_offset = json_values.decode_value(float, now, lenient=True) - self._home.clock.now()
-        text, self._delta_parts = "".join(self._delta_parts), []
-        before, decode = self._received, partial(decoding.apply_remote_fleet_delta, self._received, text)
-        self._received = decode() if len(text) < _INLINE_CHARS else await self._pool.run(decode)
-        self._has_fleet.set()
+    def _receive_fleet(self, fleet: Fleet, clock_offset: float) -> None:
+        before, self._received, self._clock_offset = self._received, fleet, clock_offset
         if self.status.is_connected:
             self._publish_fleet(notify=self._received.revision != before.revision)
 
@@ -287,14 +261,11 @@ class RemoteEngineClient:
         if (connection := self._connection) is None:
             return command.build_refusal(self._explain_why_not_connected())
         sent = _CommandWithLostReply(command, secrets.token_hex(12), self._home.clock.now(), self._daemon.session)
-        request = build_command_request(command)
-        if writes:
-            request["once"] = sent.id
         try:
             self._log_command(command, "sent")
-            reply = await connection.request_and_collect_reply("tui.do", request)
+            reply = await connection.send_command(command, once=sent.id if writes else "")
             self._log_command(command, "it replied")
-            return await self._decode_result(command, reply)
+            return await self._decode_result(connection, command, reply)
         except RequestNotSent as error:
             self._log_command(command, "not sent after all")
             return command.build_refusal(f"{self.machine.name}: {error.message}")
@@ -322,18 +293,13 @@ class RemoteEngineClient:
             write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name)
             self._start_task(self._log_thread.run(partial(write, outcome)))
 
-    async def _decode_result(self, command: Command[T], reply: CollectedReply) -> T:
-        if reply.response.error_code in versions.UNKNOWN_COMMAND_CODES:
-            return command.build_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
-        if reply.response.error_message:
-            return command.build_failure(f"{self.machine.name}: {sanitize_line(reply.response.error_message)}")
-
-        def decode_reply_json() -> T:
-            data = untrusted.parse_untrusted_json(reply.text)
-            return cast("T", json_values.decode_value(command.spec.result, data, lenient=True))
-
+    async def _decode_result(self, connection: SshDaemonConnection, command: Command[T], reply: CollectedReply) -> T:
         try:
-            return decode_reply_json() if len(reply.text) < _INLINE_CHARS else await self._pool.run(decode_reply_json)
+            return await connection.decode_result(command, reply)
+        except UnknownToDaemon:
+            return command.build_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
+        except DaemonRefusal as error:
+            return command.build_failure(f"{self.machine.name}: {sanitize_line(str(error))}")
         except (ValueError, TypeError) as error:
             source = f"{self.machine.name} (sot-tui {self._daemon.version})"
             return command.build_failure(f"the reply of {source} is not understood: {sanitize_line(str(error), 200)}")
@@ -362,24 +328,26 @@ class RemoteEngineClient:
         Return (whether the command ran, its result). The first item is None if that is unknown.
         """
         name, command = self.machine.name, sent.command
-        reply = await self._ask_daemon_whether_command_ran(sent)
+        connection, reply = await self._ask_daemon_whether_command_ran(sent)
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
         self._log_command(command, command_log.describe_lost_command_outcome(fate))
         if fate == "ran":
-            return True, await self._decode_result(command, reply)
+            return True, await self._decode_result(connection, command, reply)
         if fate == "not_run":
             return False, command.build_refusal(f"the connection was lost before this reached {name}")
         return None, command.build_failure(
             f"the background service on {name} has restarted, so check whether this arrived"
         )
 
-    async def _ask_daemon_whether_command_ran(self, sent: _CommandWithLostReply) -> CollectedReply:
+    async def _ask_daemon_whether_command_ran(
+        self, sent: _CommandWithLostReply
+    ) -> tuple[SshDaemonConnection, CollectedReply]:
         while True:
             await self._connected.wait()
             with suppress(MachineUnreachable):
-                if self._connection is not None:
-                    age = self._home.clock.now() - sent.sent_at
-                    return await self._connection.request_and_collect_reply("tui.fate", {"once": sent.id, "age": age})
+                if (connection := self._connection) is not None:
+                    request = {"once": sent.id, "age": self._home.clock.now() - sent.sent_at}
+                    return connection, await connection.request_and_collect_reply("tui.fate", request)
             await asyncio.sleep(RECONNECT_PAUSES[0])
 
     def _notify_user_of_late_result(
@@ -431,6 +399,10 @@ class RemoteEngineClient:
             return terminal
         await terminal.close()
         return await self._pool.run(partial(decoding.decode_stopped_terminal, reply))
+
+    def _forward_terminal_event(self, payload: dict[str, Any]) -> None:
+        if terminal := self._terminals.get(payload.get("channel", 0)):
+            terminal.handle_daemon_event(payload)
 
     def _forget_terminal(self, channel: int) -> None:
         self._terminals.pop(channel, None)

@@ -9,26 +9,24 @@ from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.rows import last_screen
 from sot_tui.wire.machines import untrusted
 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.engine.daemon_channel import CollectedReply
+    from sot_tui.engine.window_client import CollectedReply
     from sot_tui.fleet.values import Fleet
 
 ENTRIES_LIMIT = 5000
 """The most agents, terminals, requests and so on that are accepted from one machine, each."""
 
 
-def apply_remote_fleet_delta(before: Fleet, text: str) -> Fleet:
-    """Apply a state change that another machine sent, and return the new state. Raises ValueError.
+def restrict_remote_fleet(before: Fleet, fleet: Fleet) -> Fleet:
+    """Return what may be used of another machine's fleet. `before` is the previous result. Raises ValueError.
 
     Sessions' tmux panes and attach commands are dropped, because they would be opened or run on this machine.
     """
-    fleet = fleet_deltas.apply_fleet_delta(before, untrusted.parse_untrusted_json(text))
     if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
         raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
     if fleet.sessions is before.sessions:

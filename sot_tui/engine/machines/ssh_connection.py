@@ -1,4 +1,4 @@
-"""One ssh session to the daemon on another machine: requests, events, and the detection of a dead connection.
+"""The window client over one ssh session: the process, distrust, and the detection of a dead connection.
 
 Everything travels in this one session, however many terminals are open, so sshd's MaxSessions is never reached. The
 other machine is untrusted: its requests are ignored, every buffer is bounded, and anything malformed ends the session.
@@ -8,24 +8,26 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
-from sot_tui.engine.daemon_channel import DaemonChannel, RequestNotSent
+from sot_tui.base import json_values
+from sot_tui.engine.machines import decoding
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.wire import client as wire
+from sot_tui.engine.window_client import RequestNotSent, WindowClient
 from sot_tui.wire.machines import ssh, untrusted
 from sot_tui.wire.machines.ssh_timeouts import read_ssh_timeouts
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Callable, Mapping
     from subprocess import Popen
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.fleet.values import Fleet
     from sot_tui.wire.machines.stored import RemoteMachine
 
-    EventHandler = Callable[[str, dict[str, Any]], Awaitable[None]]
+T = TypeVar("T")
 
 SILENCE_SECS = 10.0
 """A connection is dead after this long without a byte. The daemon sends something every four seconds."""
@@ -34,20 +36,38 @@ FIRST_FRAME_SECS = 45.0
 PING_SECS = 30.0
 """How often the daemon is told that this side is still there. It drops a connection after 90 s of silence."""
 _SILENCE_CHECKS = 4
-_CHUNK = 1 << 16
+_INLINE_CHARS = 2000
+"""Longer JSON is decoded in a thread."""
 _EXIT_SECS = 1.0
 
 
-class SshDaemonConnection(DaemonChannel):
+class MachineListeners(NamedTuple):
+    """Who is told what another machine pushes."""
+
+    on_fleet: Callable[[Fleet, float], None]
+    """Also gets the seconds by which that machine's clock is ahead."""
+    on_terminal_event: Callable[[dict[str, Any]], None]
+    """Raises ValueError for a malformed event."""
+
+
+class SshDaemonConnection(WindowClient):
     """A connection to a remote daemon. Create it with `open`.
 
     Requests have no timeout, because a merge may take minutes. `_ping_and_abort_on_timeout` detects a dead connection.
     """
 
-    def __init__(self, home: CommHome, machine: RemoteMachine, process: Popen[bytes], on_event: EventHandler) -> None:
+    def __init__(
+        self,
+        home: CommHome,
+        machine: RemoteMachine,
+        process: Popen[bytes],
+        listeners: MachineListeners,
+        in_thread: ThreadRunner,
+    ) -> None:
         super().__init__()
         self._max_reply_chars = untrusted.REPLY_CHARS
-        self._home, self._machine, self._process, self._on_event = home, machine, process, on_event
+        self._home, self._machine, self._process = home, machine, process
+        self._listeners, self._in_thread = listeners, in_thread
         self.heard_at = home.clock.now()
         """When the last byte arrived, on this machine's clock."""
         self._reader = asyncio.StreamReader()
@@ -55,7 +75,7 @@ class SshDaemonConnection(DaemonChannel):
         self._transports: list[asyncio.BaseTransport] = []
         self._stderr = _StderrTail()
         self._silent_checks = self._banner_bytes = 0
-        self._has_answered = False
+        self._clock_offset = 0.0
         self._login_secs = FIRST_FRAME_SECS
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -65,20 +85,20 @@ class SshDaemonConnection(DaemonChannel):
         home: CommHome,
         environ: Mapping[str, str],
         machine: RemoteMachine,
-        on_event: EventHandler,
+        listeners: MachineListeners,
         in_thread: ThreadRunner,
     ) -> Self:
-        """Start ssh. `on_event` gets each event in order, and raises ValueError for a malformed one."""
+        """Start ssh. Raises SotError."""
         command = ssh.build_remote_command(machine, ssh.SERVE)
         timeouts = await in_thread(lambda: read_ssh_timeouts(environ, machine.target))
         starting = asyncio.ensure_future(
             in_thread(lambda: ssh.start_ssh(home, environ, machine, command, timeouts=timeouts))
         )
         try:
-            connection = cls(home, machine, await asyncio.shield(starting), on_event)
+            connection = cls(home, machine, await asyncio.shield(starting), listeners, in_thread)
         except asyncio.CancelledError:
             with suppress(MachineUnreachable):
-                await cls(home, machine, await starting, on_event).close()
+                await cls(home, machine, await starting, listeners, in_thread).close()
             raise
         connection._login_secs += timeouts.extra_login_secs
         try:
@@ -97,7 +117,7 @@ class SshDaemonConnection(DaemonChannel):
         ):
             self._transports.append((await loop.connect_read_pipe(lambda made=protocol: made, pipe))[0])  # type: ignore[misc]
         self._tasks = [
-            asyncio.create_task(self._read_frames(), name="sot-ssh-in"),
+            asyncio.create_task(self._read_until_lost(), name="sot-ssh-in"),
             asyncio.create_task(self._ping_and_abort_on_timeout(), name="sot-ssh-watch"),
         ]
 
@@ -130,18 +150,9 @@ class SshDaemonConnection(DaemonChannel):
         if not self._input.is_closing():  # otherwise ssh has exited, and the reader is about to report why
             self._input.write(data)
 
-    async def _read_frames(self) -> None:
-        buffer = bytearray()
+    async def _read_until_lost(self) -> None:
         try:
-            while chunk := await self._reader.read(_CHUNK):
-                self.heard_at, self._silent_checks = self._home.clock.now(), 0
-                buffer += chunk
-                *lines, buffer = buffer.split(b"\n") if b"\n" in chunk else [buffer]
-                if len(buffer) > wire.FRAME_LIMIT:
-                    raise ValueError("a line is too long")  # noqa: TRY301
-                for line in lines:
-                    await self._handle_line(bytes(line))
-                    await asyncio.sleep(0)  # a flood of frames must not keep the caller's loop from its other work
+            await self._read_frames(self._reader)
         except (ValueError, OSError) as error:
             self.abort(f"what it sent is not understood: {error}")
         except Exception as error:  # noqa: BLE001  (nothing that another machine sends may crash the dashboard)
@@ -150,17 +161,31 @@ class SshDaemonConnection(DaemonChannel):
             code = await self._wait_for_exit()
             self.abort(ssh.build_ssh_exit_error(self._machine, code, self._stderr.data))
 
-    async def _handle_line(self, line: bytes) -> None:
-        frame = wire.decode_frame(line)
-        if frame is None or not isinstance(frame.payload, dict):
-            self._banner_bytes += len(line) + 1
-            if self._has_answered or self._banner_bytes > untrusted.BANNER_BYTES:
-                raise ValueError("a line is not a frame")
-        elif frame.kind == "res":
-            self._has_answered = True
-            self._resolve_request(frame.number, frame.payload)
-        elif frame.kind == "evt" and not self.lost.is_set():
-            await self._on_event(frame.op, frame.payload)
+    def _on_bytes(self) -> None:
+        self.heard_at, self._silent_checks = self._home.clock.now(), 0
+
+    def _on_stray_line(self, size: int) -> None:
+        self._banner_bytes += size
+        if self._has_answered or self._banner_bytes > untrusted.BANNER_BYTES:
+            raise ValueError("a line is not a frame")
+
+    def _on_event(self, op: str, payload: dict[str, Any]) -> None:
+        if op == "tui.terminal":
+            self._listeners.on_terminal_event(payload)
+        elif op == "tui.delta" and (now := untrusted.sanitize_json_value(payload.get("now"))) is not None:
+            self._clock_offset = json_values.decode_value(float, now, lenient=True) - self._home.clock.now()
+
+    def _on_fleet(self) -> None:
+        self._listeners.on_fleet(self._received, self._clock_offset)
+
+    def _apply_delta(self, delta: Any) -> Fleet:
+        return decoding.restrict_remote_fleet(self._received, super()._apply_delta(delta))
+
+    async def _decode(self, text: str, convert: Callable[[Any], T]) -> T:
+        def decode() -> T:
+            return convert(untrusted.parse_untrusted_json(text))
+
+        return decode() if len(text) < _INLINE_CHARS else await self._in_thread(decode)
 
     async def _ping_and_abort_on_timeout(self) -> None:
         """Ping the daemon regularly, and end the connection if it sends nothing for too long.

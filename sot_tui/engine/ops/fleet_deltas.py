@@ -4,7 +4,7 @@ A fleet of a thousand agents takes half a megabyte, and most changes affect one 
 from the last fleet that it received, at first from an empty one. `apply_fleet_delta(old, compute_fleet_delta(old, new))
 == new` holds, including the order of every mapping. Unknown fields are skipped.
 
-To save bandwidth over ssh, only the changed fields of a record are sent to other machines, under the key `patch`.
+A pushed delta has only the changed fields of a record, under the key `patch`.
 """
 
 from __future__ import annotations
@@ -16,6 +16,9 @@ from typing import Any
 from sot_tui.base import json_values
 from sot_tui.base.json_values import JsonDecodingError
 from sot_tui.fleet.values import Fleet
+
+HEARTBEAT_SECS, LOCAL_HEARTBEAT_SECS = 4.0, 2.0
+"""The longest pause between two deltas, for a window on another machine and on this one."""
 
 
 def compute_fleet_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""The requests with which a dashboard on another machine subscribes to this engine (docs/reference/socket.md).
+"""The requests with which a dashboard in another process subscribes to this engine (docs/reference/socket.md).
 
 Changes are pushed, so the dashboard need not poll. A push with this machine's time also goes out every few seconds when
 nothing changes. If these stop arriving, the dashboard knows that the connection is dead.
@@ -11,6 +11,7 @@ import json
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base import processes
 from sot_tui.engine.ops import fleet_deltas, window_ops
 from sot_tui.engine.ops.command_receipts import CommandRunStatus
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpReply
@@ -21,10 +22,9 @@ from sot_tui.wire import client as wire
 if TYPE_CHECKING:
     from sot_tui.engine.ops.request import ConnectedClient, OpContext, OpRequest
 
-HEARTBEAT_SECS = 4.0
-"""The longest pause between two pushes."""
 PUSH_PAUSE_SECS = 0.03
 """The shortest pause between two pushes, so that a burst of changes travels as one."""
+_SUSPENDED_POLL_SECS = 0.25
 _DELAY_SECS = 60.0
 """The longest that a request can have been on its way, by which the age that it states may be too low."""
 
@@ -56,8 +56,13 @@ async def get_command_run_status(context: OpContext, request: OpRequest) -> OpRe
 async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None:
     changed, sent = asyncio.Event(), Fleet()
     unsubscribe = context.client.subscribe_to_changes(changed.set)
+    heartbeat = fleet_deltas.HEARTBEAT_SECS if peer.hello.remote else fleet_deltas.LOCAL_HEARTBEAT_SECS
     try:
         while True:
+            # A suspended window reads nothing, and would be dropped once its socket is full.
+            if not peer.hello.remote and await context.in_thread(partial(processes.is_stopped_by_signal, peer.pid)):
+                await asyncio.sleep(_SUSPENDED_POLL_SECS)
+                continue
             changed.clear()
             newest = context.client.fleet
             text = await context.in_thread(partial(_encode_fleet_delta, sent, newest))
@@ -67,7 +72,7 @@ async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None
                 await peer.send(wire.encode_frame(0, "evt", "tui.delta", {"json": text[start:end], **last}))
             sent = newest
             await asyncio.sleep(PUSH_PAUSE_SECS)
-            await wait_for_event(changed, HEARTBEAT_SECS)
+            await wait_for_event(changed, heartbeat)
     finally:
         unsubscribe()
 

@@ -44,6 +44,8 @@ from sot_tui.engine.client import (
     TerminalUnavailable,
 )
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.ops import remote_windows, window_ops
+from sot_tui.engine.ops.request import OpReply
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
 from tests.support.control_client import request_like_script
@@ -301,6 +303,46 @@ async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_w
             await one.close()
         await until(lambda: engine.windows == 0, "both are gone")
     pool.close()
+
+
+@pytest.mark.parametrize("can_push", [True, False])
+async def test_fleet_when_it_takes_many_frames_then_is_fetched_only_if_it_cannot_be_pushed(
+    comm_home, pool, monkeypatch, can_push
+):
+    async def refuse(_context, request):
+        return OpReply({"error": f"unknown op: {request.op}"})
+
+    monkeypatch.setattr(window_ops, "PART_CHARS", 200)
+    if can_push:
+        monkeypatch.setattr(window_ops, "get_fleet_delta", refuse)
+    else:
+        monkeypatch.setattr(remote_windows, "start_pushing_fleet_changes", refuse)
+    async with client_of("socket", put_entries(comm_home), pool) as at:
+        put_entries(comm_home, bob=DONE)
+        await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
+
+
+async def test_window_when_its_first_fleet_is_malformed_then_says_so(comm_home, pool, monkeypatch):
+    monkeypatch.setattr(remote_windows, "_encode_fleet_delta", lambda *_: '{"agents":3}')
+    monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", DEADLINE_SECS)
+    async with engine_at(home := put_entries(comm_home)) as engine:
+        await until(engine.serving.is_set, "the socket")
+        failure = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
+    assert failure.reason.startswith("what it says is not understood (it is no change of a mapping): ")
+    pool.close()
+
+
+async def test_window_when_it_is_suspended_then_pushes_wait_until_it_continues(comm_home, pool, monkeypatch):
+    async with client_of("socket", put_entries(comm_home), pool) as at:
+        looks = []
+        with monkeypatch.context() as patch:  # this process is the window, and cannot stop itself
+            patch.setattr(remote_windows.processes, "is_stopped_by_signal", lambda pid: not looks.append(pid))
+            await until(lambda: looks, "the first look")
+            await at.engine.run_command(SetAwayMode(away=True))
+            looks.clear()
+            await until(lambda: len(looks) > 2, "further looks")
+            assert not at.client.fleet.away
+        await until(lambda: at.client.fleet.away, "the change")
 
 
 async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm_home, pool, monkeypatch):

@@ -7,16 +7,18 @@ import json
 
 import pytest
 
-from sot_tui.engine.daemon_channel import DaemonChannel, RequestNotSent
+from sot_tui.engine.window_client import RequestNotSent, WindowClient
 from sot_tui.wire.machines.status import MachineUnreachable
 
 
-class ScriptedChannel(DaemonChannel):
+class ScriptedChannel(WindowClient):
     """Gives the responses in order, and is lost right after the last."""
 
     def __init__(self, *responses: dict[str, object]) -> None:
         super().__init__()
         self._responses = list(responses)
+
+    _on_fleet = _on_event = _on_stray_line = None
 
     def _write(self, data: bytes) -> None:
         asyncio.get_running_loop().call_soon(self._respond, json.loads(data)["id"])
