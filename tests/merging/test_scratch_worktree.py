@@ -116,6 +116,22 @@ def test_target_when_it_moves_during_the_check_then_it_is_left_there(project):
     assert project.git("log", "--format=%s").split() == ["meanwhile", "one"]
 
 
+@pytest.mark.parametrize("builds", [2, 3])
+def test_target_when_it_moves_twice_then_only_a_third_build_lands_and_files_are_committed_once(project, builds):
+    project.agent("a")
+    (project.tree("a") / "left").write_text("over")
+    git = f"git -C {project.work}"
+    move = f"touch {project.work}/moved-$$ && {git} add -A && {git} commit -qm meanwhile"
+    project.git("config", "sot-tui.check", f"[ $({git} rev-list --count HEAD) = 3 ] || ({move})")
+    home = get_current_comm_home()
+    plan = plans.plan_merge(home, str(project.tree("a")), [], clean=False)
+    options = plans.MergeOptions("merge", clean=False, commit_message="Finish")
+    result = steps.execute_merge_plan(MergeContext(home, list, print, len), plan, options, builds)
+    assert result.failure is (None if builds == 3 else MergeFailureReason.TARGET_MOVED)
+    subjects = project.git("log", "--format=%s").splitlines()
+    assert (subjects.count("meanwhile"), subjects.count("Finish")) == (2, builds - 2)
+
+
 def test_merges_when_one_is_running_or_killed_then_the_next_waits_and_builds_on_it(project, tmp_path):
     for name in "abc":
         project.agent(name)

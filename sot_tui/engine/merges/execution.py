@@ -1,4 +1,4 @@
-"""Runs one merge or undo that the user has confirmed, in the worker process.
+"""Turns a stored merge or undo back into a plan for `work/merge/` to execute, in the worker process.
 
 When a queued merge starts, it is planned again, and runs only if the new plan matches what the user confirmed. A merge
 is safe to retry, and is never made twice. If the first attempt already committed the agent's uncommitted files (called
@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.engine.merges.previews import build_merge_confirmation_details
 from sot_tui.work import git
-from sot_tui.work.merge import locking, plan as plans, records, steps, uncommitted, undo, wording
-from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStoppedError
+from sot_tui.work.merge import locking, plan as plans, records, steps, uncommitted, undo
+from sot_tui.work.merge.context import MergeResult, MergeStoppedError
 from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
@@ -42,17 +42,13 @@ class MergeAttempt:
     def __init__(self, context: MergeContext, job: MergeJob, store_leftovers_tree: Callable[[str], None]) -> None:
         self._context, self._job, self._store_leftovers_tree = context, job, store_leftovers_tree
         self._shown, self._choices = job.request.shown, job.request.choices
-        self._leftovers_tree = job.leftovers_tree
 
     def run(self) -> MergeResult:
         """Merge the branch and clean up. Raises SotError if the plan differs from the one that the user confirmed."""
         if self._job.has_started and (earlier_result := self._finish_interrupted_merge()):
             return earlier_result
-        for _ in range(MAX_ATTEMPTS - 1):
-            result = steps.execute_merge_plan(self._context, *self._replan_and_verify_unchanged())
-            if result.failure is not MergeFailureReason.TARGET_MOVED:
-                return result
-        return steps.execute_merge_plan(self._context, *self._replan_and_verify_unchanged())
+        plan, options = self._replan_and_verify_unchanged()
+        return steps.execute_merge_plan(self._context, plan, options, builds=MAX_ATTEMPTS)
 
     def _replan_without_unconfirmed_cleanup(self) -> MergePlan:
         """Plan the merge again, against the current state of the target branch.
@@ -83,11 +79,10 @@ class MergeAttempt:
         current = build_merge_confirmation_details(plan, shown.agent, shown.name)
         commit_message = "" if own_commit else choices.commit_message
         if (current.branch, current.head) != (shown.branch, own_commit or shown.head):
-            raise RefusedError(f"{shown.branch} has changed since you looked. Look again")
+            raise steps.build_branch_changed_error(shown.branch)
         if commit_message and current.uncommitted != shown.uncommitted:
             raise RefusedError(f"The uncommitted files in {shown.branch} have changed since you looked. Look again")
-        if (current.check, current.setup) != (shown.check, shown.setup):
-            raise RefusedError("The project's commands have changed. Look again")
+        steps.raise_if_commands_changed(plan, shown.setup, shown.check)
         if current.commit_count > shown.commit_count + bool(own_commit):
             raise RefusedError(f"{shown.branch} would now bring commits that were not in the plan. Look again")
         options = plans.MergeOptions(
@@ -101,21 +96,20 @@ class MergeAttempt:
         tree = uncommitted.write_tree(plan.source.path, plan.uncommitted_files)
         if uncommitted.fingerprint_files(plan.source.path, plan.uncommitted_files) == self._shown.uncommitted:
             self._store_leftovers_tree(tree)
-            self._leftovers_tree = tree
 
     def _find_commit_from_earlier_attempt(self) -> str:
         """Return the commit in which an earlier attempt at this merge saved the agent's uncommitted files.
 
         Return "" unless the branch's head is such a commit.
         """
-        if not self._leftovers_tree:
+        if not self._job.leftovers_tree:
             return ""
         folder = self._shown.folder
         head, *rest = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
-        if rest != [self._leftovers_tree, self._shown.head]:
+        if rest != [self._job.leftovers_tree, self._shown.head]:
             return ""
         names = git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", self._shown.head, head)
-        if uncommitted.write_tree(folder, names) == self._leftovers_tree:
+        if uncommitted.write_tree(folder, names) == self._job.leftovers_tree:
             uncommitted.reset_index(folder, head, names)  # that attempt may have been killed before it did
         return head
 
@@ -160,11 +154,8 @@ class MergeAttempt:
             return f"Its folder stays: {error.message}"
         if plan.commit_subjects or plan.source.head != record.tip:
             return f"Its folder stays: {shown.branch} has changed since"
-        options = plans.MergeOptions(record.method)
-        result = steps.execute_merge_plan(self._context._replace(is_cancelled=lambda: False), plan, options)
-        if not result.ok:
-            return f"Its folder stays: {plan.keep_reason or result.message}"
-        return result.message.removeprefix(f"{wording.format_merge_title(plan, options)}. ")
+        context = self._context._replace(is_cancelled=lambda: False)
+        return steps.clean_up_landed_merge(context, plan, plans.MergeOptions(record.method))
 
 
 def undo_confirmed_merge(context: MergeContext, command: UndoMerge) -> str:

@@ -1,5 +1,7 @@
 """Executes a merge plan: builds and checks the merge commit, moves the target branch to it, and cleans up.
 
+`sot-tui merge` and the merge queue both call `execute_merge_plan`, and differ only in where the plan comes from.
+
 Only the commit that the user was shown is merged, and clean-up removes only what the plan listed. The target branch
 moves to exactly the commit that was checked, and only if the branch has not moved since that commit was built. Nothing
 is forced, reset or pushed.
@@ -39,35 +41,40 @@ from sot_tui.work.merge.merge_log import log_merge_event
 if TYPE_CHECKING:
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
+_COMMANDS_CHANGED = "The project's commands have changed. Look again"
 _ALREADY_CHECKED = ", already checked"
 
 
-def execute_merge_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
+def execute_merge_plan(context: MergeContext, shown: MergePlan, options: MergeOptions, builds: int = 1) -> MergeResult:
     """Carry out the merge plan that the user was shown, updating it first if the target branch has moved.
 
-    Failures are returned, not raised.
+    If the target moves during the check, the merge starts again, up to `builds` times in all. Failures are returned.
     """
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):
-            plan = _replan_if_outdated(context, shown, repair=True)
-            _raise_if_merge_is_blocked(plan, options)
+            plan = _update_plan_or_raise(context, shown, options)
             if plan.is_in_place:
                 return _commit_in_place(context, plan, options)
             if plan.will_commit_uncommitted_files(options):
                 plan = _commit_uncommitted_files(context, plan, options)
                 _raise_if_merge_is_blocked(plan, options)
-            if not plan.commit_subjects:
-                result = MergeResult(ok=True, message=wording.format_merge_title(plan, options))
-            else:
-                result = _apply_merge_to_target_branch(
-                    context, plan, options, build.build_and_check_merge_commit(context, plan, options)
-                )
-            return _clean_up_after_merge(context, plan, options, result)
+            plan, result = _build_and_land(context, plan, options, builds)
+            removal = _clean_up_after_merge(context, plan, options, result.commit)
+            return result._replace(message=f"{result.message}. {removal}") if removal else result
     except (SotError, OSError) as error:
         result = _error_to_merge_result(error)
         text = f"{shown.source.branch} was not merged into {shown.target}: {result.message}"
         log_merge_event(context, shown.repo.project_path, text, good=False)
         return result
+
+
+def clean_up_landed_merge(context: MergeContext, shown: MergePlan, options: MergeOptions) -> str:
+    """Run only the last step, for a plan with no commits left to merge. Return what became of the worktree."""
+    try:
+        with locking.lock_repository(context, shown.common, shown.target_folder):
+            return _clean_up_after_merge(context, _update_plan_or_raise(context, shown, options), options, "")
+    except (SotError, OSError) as error:
+        return f"Its folder stays: {shown.keep_reason or describe_error(error)}"
 
 
 def dry_run_merge(
@@ -105,6 +112,28 @@ def dry_run_merge(
     return MergeResult(ok=True, message="", commit=built.commit)
 
 
+def _update_plan_or_raise(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergePlan:
+    plan = _replan_if_outdated(context, shown, repair=True)
+    _raise_if_merge_is_blocked(plan, options)
+    return plan
+
+
+def _build_and_land(
+    context: MergeContext, plan: MergePlan, options: MergeOptions, builds: int
+) -> tuple[MergePlan, MergeResult]:
+    """Return the plan that was carried out in the end, and its result."""
+    while plan.commit_subjects:
+        built, builds = build.build_and_check_merge_commit(context, plan, options), builds - 1
+        _raise_if_source_changed(plan)
+        if plans.read_branch_tip(plan.source.path, plan.target) == plan.onto:
+            return plan, _apply_merge_to_target_branch(context, plan, options, built)
+        if builds < 1:
+            message = f"{plan.target} has moved meanwhile, so the result is out of date. Merge again"
+            raise MergeStoppedError(MergeFailureReason.TARGET_MOVED, message)
+        plan = _update_plan_or_raise(context, plan, options)
+    return plan, MergeResult(ok=True, message=wording.format_merge_title(plan, options))
+
+
 def _error_to_merge_result(error: Exception) -> MergeResult:
     if isinstance(error, MergeStoppedError):
         return error.result
@@ -134,10 +163,9 @@ def _replan_if_outdated(context: MergeContext, shown: MergePlan, *, repair: bool
     if repair and plan.interrupted and not plan.target_blocker:
         fast_forward.undo_interrupted_fast_forward(plan.target_folder)
         plan = _replan_merge_from_commit(context, shown, shown.source.head)
-    if (plan.settings.setup, plan.settings.check) != (shown.settings.setup, shown.settings.check):
-        raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, "The project's commands have changed. Look again")
+    raise_if_commands_changed(plan, shown.settings.setup, shown.settings.check)
     if len(plan.commit_subjects) > len(shown.commit_subjects):
-        raise _build_branch_changed_error(shown)
+        raise build_branch_changed_error(shown.source.branch)
     return plan
 
 
@@ -161,19 +189,24 @@ def _replan_after_committing_files(context: MergeContext, plan: MergePlan, tip: 
     """Plan the merge again for `tip`, the new commit that holds the agent's previously uncommitted files."""
     new_plan = _replan_merge_from_commit(context, plan, tip, onto)
     if new_plan.settings != plan.settings:
-        raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, "The project's commands have changed. Look again")
+        raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, _COMMANDS_CHANGED)
     return new_plan._replace(uncommitted_files=(), keep_reason=plan.keep_reason_if_committed)
 
 
-def _build_branch_changed_error(plan: MergePlan) -> MergeStoppedError:
-    message = f"{plan.source.branch} has changed since you looked. Look again"
+def raise_if_commands_changed(plan: MergePlan, shown_setup: str, shown_check: str) -> None:
+    if (plan.settings.setup, plan.settings.check) != (shown_setup, shown_check):
+        raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, _COMMANDS_CHANGED)
+
+
+def build_branch_changed_error(branch: str) -> MergeStoppedError:
+    message = f"{branch} has changed since you looked. Look again"
     return MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, message)
 
 
 def _raise_if_source_changed(plan: MergePlan) -> None:
     head = git.read_output_or_empty(plan.source.path, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
     if head.split() != [plan.source.head, f"refs/heads/{plan.source.branch}"]:
-        raise _build_branch_changed_error(plan)
+        raise build_branch_changed_error(plan.source.branch)
 
 
 def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: MergeOptions) -> MergePlan:
@@ -188,7 +221,7 @@ def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: M
         )
         or worktrees.detect_git_operation_in_progress(os.listdir(git.find_git_folder(source.path)))
     ):
-        raise _build_branch_changed_error(plan)
+        raise build_branch_changed_error(plan.source.branch)
     if failed := uncommitted.commit_files(
         context, source, names, options.commit_message, plan.hooks, verify=options.hooks
     ):
@@ -225,10 +258,6 @@ def _apply_merge_to_target_branch(
     context: MergeContext, plan: MergePlan, options: MergeOptions, built: build.BuiltMergeCommit
 ) -> MergeResult:
     source, new = plan.source, built.commit
-    _raise_if_source_changed(plan)
-    if plans.read_branch_tip(plan.source.path, plan.target) != plan.onto:
-        message = f"{plan.target} has moved meanwhile, so the result is out of date. Merge again"
-        raise MergeStoppedError(MergeFailureReason.TARGET_MOVED, message)
     if new == plan.onto:
         return MergeResult(ok=True, message=f"{plan.target} already has the changes of {source.branch}")
     folder = _find_target_checkout_or_raise(context, plan, built)
@@ -284,22 +313,20 @@ def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -
                 project.run_program(argv, folder, project.environ_without_git_repo_variables(), context.on_output)
 
 
-def _clean_up_after_merge(
-    context: MergeContext, plan: MergePlan, options: MergeOptions, result: MergeResult
-) -> MergeResult:
+def _clean_up_after_merge(context: MergeContext, plan: MergePlan, options: MergeOptions, commit: str) -> str:
+    """Return what became of the worktree, or "" if it was to be kept. `commit` is where the target has moved to."""
     source = plan.source
     try:
-        is_in_history = ("merge-base", "--is-ancestor", source.head, result.commit or plan.onto)
+        is_in_history = ("merge-base", "--is-ancestor", source.head, commit or plan.onto)
         if (plan.commit_subjects or plan.commits.earlier_tips) and not git.run(source.path, *is_in_history).ok:
             remove_worktree.save_commit_as_backup_ref(
                 source.path, remove_worktree.SQUASHED_REFS, source.branch, source.head
             )
         if not options.clean:
-            return result
+            return ""
         context.on_stage(MergeStage.CLEANUP)
         if plan.keep_reason:
-            return result._replace(message=f"{result.message}. Its folder stays: {plan.keep_reason}")
-        removal = cleanup.remove_merged_worktree(context, source, plan.target, plan.rows, plan.consent)
+            return f"Its folder stays: {plan.keep_reason}"
+        return cleanup.remove_merged_worktree(context, source, plan.target, plan.rows, plan.consent)
     except (SotError, OSError) as error:
-        removal = f"Its folder stays: {describe_error(error)}"
-    return result._replace(message=f"{result.message}. {removal}")
+        return f"Its folder stays: {describe_error(error)}"
