@@ -4,6 +4,8 @@ import pytest
 
 from sot_tui.base.git.check import CheckState
 from sot_tui.work.checks.run import pick_failure_line
+from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy.values import ProjectRecipe
 
 
 def test_check_sees_uncommitted_work_merged_with_the_base_and_changes_nothing(project, shop):
@@ -122,3 +124,16 @@ def test_pass_after_a_failure_is_flagged_for_any_test_that_the_agent_edited_sinc
 )
 def test_summary_is_the_line_that_names_the_failure(output, position):
     assert pick_failure_line(output) == output[position]
+
+
+@pytest.mark.parametrize("setup_fails", [False, True])
+def test_output_when_there_is_a_setup_then_it_is_that_of_the_command_shown(project, shop, setup_fails):
+    shop.add("a", {"broken": "test_tax\n"})
+    setup = "echo ERROR in a mirror" + "; test ! -e broken" * setup_fails
+    question.save_answer(str(project.work), ProjectRecipe(setup=setup, check=shop.command), check_turns=True)
+    check, details = shop.check("a")
+    if setup_fails:
+        assert (details.command, details.output) == (setup, ("ERROR in a mirror",))
+    else:
+        assert (details.command, details.output) == (shop.command, ("started", "FAILED test_tax", "1 failed"))
+        assert check.summary == "FAILED test_tax"

@@ -54,6 +54,7 @@ class TurnCheck:
         self._check = WorkCheck()
         self._details = earlier._replace(inputs=CheckInputs(), command="", work_tree="")
         self._output, self._deadline, self._is_on_base = b"", float("inf"), False
+        self._commands: dict[MergeStage, str] = {}
 
     def run(self, *, reuse_pass: bool) -> CheckReport:
         """Return the result. Its state is still CHECKING if it was cancelled or gave way to a merge."""
@@ -103,6 +104,7 @@ class TurnCheck:
             return self._report(CheckState.FAILED, wording.describe_merge_result_defects(plan, plan.defects), prompt)
         is_known = passed_trees.has_passed(plan, tree)
         if not is_known:
+            self._commands = {MergeStage.SETUP: plan.settings.setup, MergeStage.CHECK: plan.settings.check}
             self._start_timer()
             try:
                 build.check_predicted_result(self._context, plan)
@@ -152,6 +154,8 @@ class TurnCheck:
         self._caller.on_output(data)
 
     def _note_stage(self, stage: MergeStage) -> None:
+        if stage in self._commands:  # the result shows one command, so it keeps only that one's output
+            self._output, self._details = b"", self._details._replace(command=self._commands[stage])
         if stage is MergeStage.BASE:
             self._is_on_base = True
             self._start_timer()
