@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.features import add_service
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def _parse(fields: dict[str, Any]) -> tuple[float, Absence]:
-    return float(fields["left_at"]), Absence(float(fields["since"]), float(fields["until"]))
+    return decode_stored(float, fields["left_at"]), decode_stored(Absence, fields)
 
 
 class AbsenceTracker:

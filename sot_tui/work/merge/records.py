@@ -6,7 +6,8 @@ the target branch contains its commit.
 
 from __future__ import annotations
 
-from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.merge import locking
@@ -86,4 +87,4 @@ def _open_records_file(home: CommHome, common: str) -> JsonFile:
 
 
 def _parse_records(fields: dict[str, Any]) -> list[MergeRecord]:
-    return [MergeRecord(*(expect_type(str, merge[name]) for name in MergeRecord._fields)) for merge in fields["merges"]]
+    return [decode_stored(MergeRecord, merge) for merge in fields["merges"]]
