@@ -175,7 +175,7 @@ async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
                 return ""
             for failure in engine.fleet.faults:
                 if failure.duty == "socket":
-                    return failure.sentence.partition("; next try")[0]
+                    return engine.get_last_service_error(failure.duty) or failure.sentence
             await wait_for_any_event(changed, stop, engine.serving)
     finally:
         unsubscribe()

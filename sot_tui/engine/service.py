@@ -313,6 +313,9 @@ class Engine:
             self._apply_changed_settings()
         self._stamps.on_registry_scanned()
 
+    def get_last_service_error(self, name: str) -> str:
+        return self._services.last_errors.get(name, "")
+
     def _apply_changed_settings(self) -> None:
         self.core.update_fleet(doubt_secs=self.config.get_seconds("doubt_secs"))
         self._report_settings_warnings()

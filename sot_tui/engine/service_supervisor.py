@@ -34,6 +34,8 @@ class ServiceSupervisor:
         self._clock = clock
         self._apply_event = apply_event
         self._tasks: list[asyncio.Task[None]] = []
+        self.last_errors: dict[str, str] = {}
+        """Why each service last failed."""
 
     def start(self, name: str, service: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
         """Run a service until it is stopped, restarting it after each failure.
@@ -65,6 +67,7 @@ class ServiceSupervisor:
                 message = error.message
             except Exception as error:  # noqa: BLE001  (any error is shown to the user)
                 message = _format_error(error)
+            self.last_errors[name] = message
             self._apply_event(ServiceFailed(name, f"{message}; next try in {pause:g} s", self._clock.now()))
             await asyncio.sleep(pause)
             pause = min(MAX_BACKOFF_SECS, pause * 2)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 
-NOT_ON_GITHUB = "None of the repository's remotes is on a GitHub host that gh is signed in to"
 OPEN, DRAFT, MERGED, CLOSED = "open", "draft", "merged", "closed"
 APPROVED, CHANGES_REQUESTED, REVIEW_REQUIRED = "approved", "changes_requested", "review_required"
 FAILED_CHECK, CHANGE_REQUEST, COMMENT = "check", "changes", "comment"

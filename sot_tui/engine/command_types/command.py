@@ -124,6 +124,12 @@ class CommandOutcome(CommandResult):
     """Identifies a failure that callers handle. Never test the sentence instead."""
     around_name: tuple[str, ...] = field(default=(), metadata=OMITTED_IF_EMPTY)
     """The message for a dashboard, before and after an agent's name. Each dashboard has its own name for the agent."""
+    refusal: str = field(default="", metadata=OMITTED_IF_EMPTY)
+
+    @property
+    def reason(self) -> str:
+        """Why it failed, for use in another sentence."""
+        return self.refusal or released_texts.read_queue_refusal(self.sentence)
 
     @classmethod
     def about_agent(cls, before: str, name: str, after: str, *, good: bool) -> Self:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
@@ -62,6 +63,20 @@ class UserMergeOptions:
 
 
 @frozen
+class MergeDigest:
+    """What a dialog needs to summarise a plan. The numbers are positions in the plan's `facts`."""
+
+    added: tuple[str, str] | None = None
+    """The commits and their size, such as `1 commit` and `3 files, +61 -18`."""
+    ends: str = ""
+    """The names of the agents that the clean-up ends."""
+    is_in_place: bool = False
+    routine: tuple[int, ...] = ()
+    commands: tuple[int, ...] = ()
+    conflicts: tuple[int, ...] = ()
+
+
+@frozen
 class MergeVariantPreview:
     """A preview of a merge with one combination of the user's options.
 
@@ -81,6 +96,11 @@ class MergeVariantPreview:
     fix_prompt: str = ""
     """A prompt that asks the agent to resolve the conflicts or commit its work."""
     has_conflicts: bool = False
+    digest: MergeDigest | None = None
+    """Released engines send none: use `get_digest`."""
+
+    def get_digest(self) -> MergeDigest:
+        return self.digest or MergeDigest(**released_texts.read_merge_digest(self.facts))
 
 
 @frozen

@@ -6,13 +6,11 @@ from dataclasses import field
 from typing import Self
 
 from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PROMPT_CHARS as PROMPT_CHARS  # noqa: PLC0414
-
-_NOT_SENT, NOT_CHANGED = "Not sent: ", "Not changed: "
-"""How the refusals of a prompt and of a change to a queue begin. They are part of the window protocol."""
 
 UNSENT_PROMPT = "unsent-prompt:"
 """Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
@@ -27,11 +25,12 @@ class SendPromptResult(CommandResult):
     id: str = ""
     delivered: bool = False
     code: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    refusal: str = field(default="", metadata=OMITTED_IF_EMPTY)
 
     @property
     def reason(self) -> str:
         """Why it failed, for use in another sentence. Released engines send it only as part of `sentence`."""
-        return self.sentence.removeprefix(_NOT_SENT)
+        return self.refusal or released_texts.read_prompt_refusal(self.sentence)
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -55,7 +54,7 @@ class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY
     when: StartCondition = NOW
 
     def build_refusal(self, reason: str) -> SendPromptResult:
-        return self.build_failure(_NOT_SENT + reason)
+        return SendPromptResult(good=False, sentence=f"Not sent: {reason}", refusal=reason)
 
 
 @frozen

@@ -6,8 +6,11 @@ background job and returns at once. The caller then repeats `WaitForPullRequestJ
 
 from __future__ import annotations
 
+from dataclasses import field
 from typing import Self
 
+from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
@@ -63,6 +66,12 @@ class PullRequestJobProgress(CommandResult):
     fix_prompt: str = ""
     plan: PullRequestPreview | None = None
     feedback: PullRequestFeedbackPreview | None = None
+    cause: str = field(default="", metadata=OMITTED_IF_EMPTY)
+
+    @property
+    def is_not_on_github(self) -> bool:
+        cause = self.cause or released_texts.read_pull_request_refusal_cause(self.sentence)
+        return cause == released_texts.NO_GITHUB_REMOTE
 
     @classmethod
     def failure(cls, reason: str) -> Self:

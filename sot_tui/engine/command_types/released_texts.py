@@ -6,9 +6,12 @@ These patterns describe old releases, so they stay as they are when today's mess
 from __future__ import annotations
 
 import re
+from typing import Any
 
 NAME_TAKEN, NO_BASE = "name_taken", "no_base"
 """The values of `StartRowResult.cause`."""
+NO_GITHUB_REMOTE = "no_github_remote"
+"""The value of `PullRequestJobProgress.cause`."""
 
 
 def read_worktree_refusal_cause(sentence: str) -> str:
@@ -28,3 +31,36 @@ def split_answer_at_name(sentence: str, mention: str, label: str) -> list[str]:
     if label:
         names.append(rf"(?:^|(?<=” in )){re.escape(label)}(?=:)")
     return re.split("|".join(names), re.sub("^sent ", "Sent ", sentence), maxsplit=1)
+
+
+def read_prompt_refusal(sentence: str) -> str:
+    return sentence.removeprefix("Not sent: ")
+
+
+def read_queue_refusal(sentence: str) -> str:
+    return sentence.removeprefix("Not changed: ")
+
+
+def read_pull_request_refusal_cause(sentence: str) -> str:
+    return NO_GITHUB_REMOTE if sentence.startswith("None of the repository's remotes is on a GitHub host") else ""
+
+
+def read_merge_digest(facts: tuple[tuple[str, str], ...]) -> dict[str, Any]:
+    """Return the fields of a `MergeDigest`. A fact with an unknown label is never routine."""
+
+    def find(*labels: str) -> tuple[int, ...]:
+        return tuple(position for position, (label, _) in enumerate(facts) if label in labels)
+
+    texts, routine = dict(facts), ["", "Adds", "Ends", "Removes", "Keeps", "Saves"]
+    if texts.get("Conflicts") in {"None", "None, not counting the uncommitted files"}:
+        routine.append("Conflicts")
+    if not texts.get("Updates", "").endswith("an interrupted merge"):
+        routine.append("Updates")
+    return {
+        "added": texts["Adds"].partition(", ")[::2] if "Adds" in texts else None,
+        "ends": texts.get("Ends", ""),
+        "is_in_place": not find("Keeps", "Removes"),
+        "routine": find(*routine),
+        "commands": find("Set-up", "Check", "Teardown"),
+        "conflicts": find("Conflicts"),
+    }

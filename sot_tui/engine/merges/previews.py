@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.engine.command_types.merges import (
+    MergeDigest,
     MergePreview,
     MergeUndoPreview,
     MergeVariantPreview,
@@ -19,6 +20,7 @@ from sot_tui.engine.command_types.merges import (
 )
 from sot_tui.work import changes, gh, git
 from sot_tui.work.merge import cleanup, dry_run, messages, plan as plans, undo, wording
+from sot_tui.work.merge.wording import FactRole
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.worktrees import join_names_with_limit
@@ -242,6 +244,24 @@ def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> Me
         blocker=wording.describe_merge_blocker(plan, options),
         fix_prompt=wording.build_unblock_merge_prompt(plan, options),
         has_conflicts=not plan.result.tree or any(plan.defects),
+        digest=_build_merge_digest(plan, options),
+    )
+
+
+def _build_merge_digest(plan: MergePlan, options: plans.MergeOptions) -> MergeDigest:
+    facts = wording.list_plan_facts(plan, options)
+
+    def find(*roles: FactRole) -> tuple[int, ...]:
+        return tuple(position for position, fact in enumerate(facts) if fact.role in roles)
+
+    ended = plan.rows if wording.will_remove_worktree(plan, options) else ()
+    return MergeDigest(
+        added=wording.describe_added_commits(plan, options),
+        ends=", ".join(occupant.name for occupant in ended),
+        is_in_place=plan.is_in_place,
+        routine=find(FactRole.ROUTINE, FactRole.NO_CONFLICTS),
+        commands=find(FactRole.COMMAND),
+        conflicts=find(FactRole.CONFLICTS, FactRole.NO_CONFLICTS),
     )
 
 

@@ -12,14 +12,17 @@ from sot_tui.engine.client import (
     SetPromptQueuePaused,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher, QueueNotChanged, validate_prompt_text
 from sot_tui.engine.prompts.interrupting import TurnInterrupter
 
 
 @command_handler(EditPrompt, log=EventTopic.ROW)
 async def _edit_prompt(context: CommandContext, command: EditPrompt) -> CommandOutcome:
-    async with context.get(PromptDispatcher).open_queues_for_editing() as queues:
-        await queues.edit_prompt(command.id, text=validate_prompt_text(command.text))
+    try:
+        async with context.get(PromptDispatcher).open_queues_for_editing() as queues:
+            await queues.edit_prompt(command.id, text=validate_prompt_text(command.text))
+    except QueueNotChanged as refused:
+        return CommandOutcome(good=False, sentence=refused.message, refusal=refused.reason)
     return CommandOutcome(good=True, sentence="Changed the queued prompt")
 
 

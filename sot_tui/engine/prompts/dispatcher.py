@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
-    NOT_CHANGED,
     PROMPT_CHARS,
     UNSENT_PROMPT,
     CommandOutcome,
@@ -70,6 +69,12 @@ class _QueueWorkerState:
     evidence: object = None
     conversation: str = ""
     """The key of the agent's last known conversation, if it runs outside sot-tui's terminals."""
+
+
+class QueueNotChanged(RefusedError):
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"Not changed: {reason}")
+        self.reason = reason
 
 
 class PromptDispatcher:
@@ -132,13 +137,13 @@ class PromptDispatcher:
     async def open_queues_for_editing(self) -> AsyncIterator[PromptQueueStore]:
         """Yield the prompt queue store, so that the caller can edit it.
 
-        Raises RefusedError, starting with "Not changed", if the queues are unavailable or the edit is refused.
+        Raises QueueNotChanged if the queues are unavailable or the edit is refused.
         """
         try:
             await self._require_queues_available()
             yield self._queues
         except RefusedError as refused:
-            raise RefusedError(NOT_CHANGED + refused.message) from refused
+            raise QueueNotChanged(refused.message) from refused
 
     async def _require_queues_available(self) -> None:
         if not await wait_for_event(self._running, START_SECS):

@@ -22,11 +22,13 @@ from sot_tui.engine.command_types.pulls import (
     PullRequestPreview,
     RunPlannedPullRequestStep,
 )
+from sot_tui.engine.command_types.released_texts import NO_GITHUB_REMOTE
 from sot_tui.engine.jobs.worker_main import ProgressReporter, receive_and_run_one_task
 from sot_tui.work import checkout
 from sot_tui.work.merge.context import MergeContext
 from sot_tui.work.pulls import description, feedback, steps, wording
 from sot_tui.work.pulls.plan import PullRequestStep, plan_pull_request
+from sot_tui.work.pulls.remotes import NotOnGitHubError
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
@@ -99,7 +101,10 @@ def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> Pu
     conversation = description.read_session_title_and_last_answer(
         decode_value(Session | None, task["session"], lenient=True)
     )
-    plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), task["into"], conversation)
+    try:
+        plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), task["into"], conversation)
+    except NotOnGitHubError as error:
+        return PullRequestJobProgress(done=True, good=False, sentence=error.message, cause=NO_GITHUB_REMOTE)
     return PullRequestJobProgress(done=True, plan=build_pull_request_preview(plan))
 
 

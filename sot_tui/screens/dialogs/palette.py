@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual.command import CommandPalette, DiscoveryHit, Hit, Provider
 from textual.content import Content
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
-_NOT_NOW = "Not now: "
 _DESCRIPTION_MATCH_SCORE = 0.01
 """Score of a match in the description; lower than that of any match in a name."""
 _NAMES = {"compose": "new message", "broadcast": "to all", "open_settings": "Open settings"}
@@ -52,14 +51,21 @@ class DashboardPalette(CommandPalette):
         yield from super().compose()
 
 
+class _PaletteEntry(NamedTuple):
+    name: str
+    run: Callable[[], None]
+    description: str
+    is_refused: bool = False
+
+
 class ActionAndAgentProvider(Provider):
     """Supplies the palette with the current screen's actions and the agents to jump to."""
 
     async def discover(self) -> Hits:
         """List the actions and then the agents, with unavailable actions last."""
         # Textual sorts hits by their hidden text, so number them to keep this order.
-        for number, (name, run, description) in enumerate(
-            sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry[2].startswith(_NOT_NOW))
+        for number, (name, run, description, _) in enumerate(
+            sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry.is_refused)
         ):
             yield DiscoveryHit(
                 _format_palette_entry(show.make_sanitized_content(name), description), run, f"{number:05}"
@@ -74,7 +80,7 @@ class ActionAndAgentProvider(Provider):
         named = [
             _format_action_name_and_keys(action) for action in _list_actions(context) if action.name == query.strip()
         ]
-        for name, run, description in self._iter_entries(None):
+        for name, run, description, _ in self._iter_entries(None):
             score, offsets = matcher.fuzzy_search.match(query, name)
             if name in named:
                 yield Hit(math.inf, _format_palette_entry(show.make_sanitized_content(name), description), run, name)
@@ -91,23 +97,25 @@ class ActionAndAgentProvider(Provider):
                     name,
                 )
 
-    def _iter_entries(self, max_agents: int | None) -> Iterator[tuple[str, Callable[[], None], str]]:
-        """Yield (name, callback, description) for each action and agent. All text is sanitized."""
+    def _iter_entries(self, max_agents: int | None) -> Iterator[_PaletteEntry]:
+        """Yield an entry for each action and agent. All text is sanitized."""
         screen = self.screen
         if not isinstance(screen, BaseScreen):
             return
         for action in _list_actions(screen.active_context):
-            yield (
+            reason = _explain_why_refused(screen, action)
+            yield _PaletteEntry(
                 _format_action_name_and_keys(action),
                 self._make_action_callback(action),
-                _get_action_help_or_refusal_reason(screen, action),
+                f"Not now: {show.sanitize(reason)}" if reason else action.help,
+                is_refused=bool(reason),
             )
         if not isinstance(screen, Dialog):
             window_state = screen.window_state
             for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
                 machine = window_state.machine_state_for_entry(line)
                 name = line.label.name_and_title + f"  {line.agent.mention}" * line.agent.is_registered
-                yield (
+                yield _PaletteEntry(
                     show.sanitize(name),
                     partial(_go_to_agent, screen, key),
                     show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now())),
@@ -138,9 +146,8 @@ def _format_action_name_and_keys(action: UserAction) -> str:
     return f"{name}  ({actions.format_keys(action) or 'no key'})"
 
 
-def _get_action_help_or_refusal_reason(screen: BaseScreen[object], action: UserAction) -> str:
-    reason = screen.explain_why_action_unavailable(action.name) if action.where is screen.active_context else ""
-    return _NOT_NOW + show.sanitize(reason) if reason else action.help
+def _explain_why_refused(screen: BaseScreen[object], action: UserAction) -> str:
+    return screen.explain_why_action_unavailable(action.name) if action.where is screen.active_context else ""
 
 
 def _run_action(app: App[object], call: str) -> None:

@@ -10,7 +10,6 @@ from textual.content import Content
 from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.merging.outcome import describe_outcome, drop_routine_facts
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
@@ -19,7 +18,7 @@ if TYPE_CHECKING:
 VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
 LABEL_CELLS = 12
 _MAX_FACT_LINES, _MAX_OUTCOME_LINES = 12, 5
-_COMMAND_LABELS = ("Set-up", "Check", "Teardown")
+
 _LINES = Content("\n")
 
 
@@ -192,9 +191,10 @@ class MergeProposal:
 
     @property
     def _labelled_setup_and_check_commands(self) -> list[tuple[str, str]]:
-        facts = (
-            fact for merge in self.planned_merges for fact in merge.description.facts if fact[0] in _COMMAND_LABELS
-        )
+        facts: list[tuple[str, str]] = []
+        for merge in self.planned_merges:
+            commands = merge.description.get_digest().commands
+            facts += [fact for position, fact in enumerate(merge.description.facts) if position in commands]
         return list(dict.fromkeys(facts))
 
     def explain_how_to_include_uncommitted_files(self) -> str:
@@ -217,7 +217,7 @@ class MergeProposal:
         return self._render_outcome_of(merges[0], width) if merges else Content("")
 
     def _render_outcome_of(self, merge: PlannedMerge, width: int) -> Content:
-        text = "" if self.shows_details else describe_outcome(merge.description, merge.shown.target)
+        text = "" if self.shows_details else _describe_outcome(merge.description, merge.shown.target)
         return show.format_with_hanging_indent("", text, width, 0, _MAX_OUTCOME_LINES) if text else Content("")
 
     def render_plan(self, width: int) -> Content:
@@ -259,12 +259,12 @@ class MergeProposal:
 
         If the merge queue predicts a conflict, that warning replaces the usual "Conflicts" line.
         """
-        facts = list(merge.description.facts) if self.shows_details else drop_routine_facts(merge.description.facts)
+        digest, warning = merge.description.get_digest(), self._get_conflict_warning(merge.preview)
+        hidden = set(() if self.shows_details else digest.routine).union(digest.conflicts if warning else ())
+        facts = [fact for position, fact in enumerate(merge.description.facts) if position not in hidden]
         if merge.preview.doubts:
             facts.insert(0, ("Warning", merge.preview.doubts))
-        if warning := self._get_conflict_warning(merge.preview):
-            return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]
-        return facts
+        return [("Conflicts", warning), *facts] if warning else facts
 
     def _render_multi_agent_overview(self, width: int) -> list[Content]:
         merges = {merge.preview.agent: merge for merge in self.planned_merges}
@@ -294,12 +294,30 @@ class MergeProposal:
 
 
 def _summarize_planned_merge(merge: PlannedMerge) -> str:
-    facts, description = dict(merge.description.facts), merge.description
+    description, added = merge.description, merge.description.get_digest().added
     is_left_out = merge.shown.uncommitted and not description.commits_leftovers
     parts = (
-        facts.get("Adds", "" if description.commits_leftovers else "No commits to merge"),
+        ", ".join(added) if added else "No commits to merge" * (not description.commits_leftovers),
         "uncommitted work committed and merged" if description.commits_leftovers else "",
         "uncommitted work left out" if is_left_out else "",
         "then removed" if description.removes_worktree else "kept",
     )
     return " · ".join(filter(None, parts))
+
+
+def _describe_outcome(plan: MergeVariantPreview, target: str) -> str:
+    """Return what the target gains and what becomes of the worktree. Empty if it is blocked or only commits."""
+    digest, sentences = plan.get_digest(), []
+    if plan.blocker or digest.is_in_place:
+        return ""
+    if digest.added:
+        commits, size = digest.added
+        sentences.append(f"Adds {commits} to {target} ({size}).")
+    elif plan.commits_leftovers:
+        sentences.append(f"Adds the uncommitted work to {target}.")
+    if plan.removes_worktree:
+        ends = f", and ends {digest.ends}" if digest.ends else ""
+        sentences.append(f"Removes the branch and its worktree{ends}.")
+    else:
+        sentences.append("Keeps the branch and its folder.")
+    return " ".join(sentences)

@@ -9,7 +9,6 @@ from textual.containers import Vertical
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
-    NOT_CHANGED,
     CommandOutcome,
     EditPrompt,
     RemovePrompt,
@@ -228,7 +227,7 @@ class PromptQueueDialog(Dialog[None]):
             except RefusedError as refused:
                 outcome = CommandOutcome.failure(refused.message)
             if not outcome.good:
-                draft.send_error = f"Your edit was not saved: {outcome.sentence.removeprefix(NOT_CHANGED)}"
+                draft.send_error = f"Your edit was not saved: {outcome.reason}"
                 await window_state.drafts.save(draft)
                 window_state.show_error(f"{draft.send_error.rstrip('.')}. It is kept in the drafts (u)")
                 return

@@ -21,7 +21,6 @@ from sot_tui.engine.client import (
     PlanNextPullRequestStep,
     RunPlannedPullRequestStep,
 )
-from sot_tui.github.values import NOT_ON_GITHUB
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
@@ -138,9 +137,9 @@ class PullRequestDialog(YesNoDialog[None]):
         else:
             job = await jobs.run_pull_request_job(self.window_state, PlanNextPullRequestStep(line.agent.id, self._into))
             self._plan, self._error = job.plan, "" if job.plan else job.sentence
-        if self._error == NOT_ON_GITHUB and not self._was_chosen and self.is_active:
-            self.action_merge()
-            return
+            if job.is_not_on_github and not self._was_chosen and self.is_active:
+                self.action_merge()
+                return
         if plan := self._plan:
             if plan.opens and not self._has_text:
                 self.get_cached_child("pull-title", Input).value, self._has_text = plan.title, True

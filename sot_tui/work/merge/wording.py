@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from enum import Enum, auto
 
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work.merge import prompts
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions
@@ -19,6 +20,23 @@ if TYPE_CHECKING:
 
 _VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}
 _MERGE_VERB = ("Merge", "Merged", "into")
+
+
+class FactRole(Enum):
+    """How the merge dialog treats a line of a plan."""
+
+    NOTABLE = auto()
+    ROUTINE = auto()
+    """It is true of nearly every merge, or the dialog's first sentences say it."""
+    COMMAND = auto()
+    CONFLICTS = auto()
+    NO_CONFLICTS = auto()
+
+
+class PlanFact(NamedTuple):
+    label: str
+    text: str
+    role: FactRole = FactRole.NOTABLE
 
 
 def has_work_to_merge(plan: MergePlan, options: MergeOptions) -> bool:
@@ -145,87 +163,122 @@ def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
 
 
 def list_merge_plan_details(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
-    """Return everything that the merge will do, and what it skips, as (label, text) pairs."""
+    """Return the plan's facts as (label, text) pairs, as they are printed and sent."""
+    return [(fact.label, fact.text) for fact in list_plan_facts(plan, options)]
+
+
+def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
+    """Return everything that the merge will do, and what it skips."""
     source, details = plan.source, _list_commands(plan, options)
     if plan.is_in_place:
         details += [
-            ("Commits", join_names_with_limit(plan.uncommitted_files)),
+            PlanFact("Commits", join_names_with_limit(plan.uncommitted_files)),
             *_describe_file_choice(plan),
-            ("Hooks", ", ".join(plan.hooks_to_run(options))),
-            ("Skips", "; ".join(list_checks_disabled_by_options(plan, options))),
+            PlanFact("Hooks", ", ".join(plan.hooks_to_run(options))),
+            PlanFact("Skips", "; ".join(list_checks_disabled_by_options(plan, options))),
         ]
-        return [(label, text) for label, text in details if text]
+        return [fact for fact in details if fact.text]
     if has_work_to_merge(plan, options):
         details += [*_list_merge_summary_fields(plan, options), *_describe_file_choice(plan)]
     if plan.uncommitted_files and not plan.will_commit_uncommitted_files(options):
         count = _pluralize(len(plan.uncommitted_files), "file")
-        details.append(("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}"))
+        details.append(
+            PlanFact("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}")
+        )
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
-        details += [("Ends", ", ".join(occupant.name for occupant in plan.rows)), ("Removes", branch_and_folder)]
+        details += [
+            PlanFact("Ends", ", ".join(occupant.name for occupant in plan.rows), FactRole.ROUTINE),
+            PlanFact("Removes", branch_and_folder, FactRole.ROUTINE),
+        ]
         if plan.consent.ignored:
-            details.append(("Deletes", f"For good, the ignored {join_names_with_limit(plan.consent.ignored, 30)}"))
+            details.append(
+                PlanFact("Deletes", f"For good, the ignored {join_names_with_limit(plan.consent.ignored, 30)}")
+            )
     else:
         details += [
-            ("Keeps", branch_and_folder),
-            ("Reason", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
+            PlanFact("Keeps", branch_and_folder, FactRole.ROUTINE),
+            PlanFact("Reason", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
         ]
     rewrites = (
         options.method == SQUASH or (options.method == REBASE and plan.commits_behind_target) or plan.commits.stacked_on
     )
     if plan.commits.earlier_tips or (rewrites and has_work_to_merge(plan, options)):
-        details.append(("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}"))
-    return [(label, text) for label, text in details if text]
+        details.append(PlanFact("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}", FactRole.ROUTINE))
+    return [fact for fact in details if fact.text]
 
 
-def _list_commands(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
+def _list_commands(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     """List the project's commands that will run. They come first in a plan, to be always visible."""
     settings = plan.settings
     if not has_work_to_merge(plan, options):
-        return [("Teardown", settings.teardown)] if will_remove_worktree(plan, options) else []
+        return (
+            [PlanFact("Teardown", settings.teardown, FactRole.COMMAND)] if will_remove_worktree(plan, options) else []
+        )
     check = settings.check if options.check else ""
     sets_up = check or plan.hooks_to_run(options)
     return [
-        ("Set-up", settings.setup if sets_up else ""),
-        ("Check", check if settings.check else "Not set, so this work is not tested"),
-        ("Teardown", settings.teardown if sets_up or will_remove_worktree(plan, options) else ""),
+        PlanFact("Set-up", settings.setup if sets_up else "", FactRole.COMMAND),
+        PlanFact("Check", check if settings.check else "Not set, so this work is not tested", FactRole.COMMAND),
+        PlanFact(
+            "Teardown", settings.teardown if sets_up or will_remove_worktree(plan, options) else "", FactRole.COMMAND
+        ),
     ]
 
 
-def _describe_file_choice(plan: MergePlan) -> list[tuple[str, str]]:
+def _describe_file_choice(plan: MergePlan) -> list[PlanFact]:
     mixed = join_names_with_limit(sorted(set(plan.earlier.edited_since).intersection(plan.uncommitted_files)), 3)
     return [
-        ("Includes", mixed and f"Edits from before the agent started, in {mixed}"),
-        ("Left out", join_names_with_limit(plan.unchosen_files, 3)),
+        PlanFact("Includes", mixed and f"Edits from before the agent started, in {mixed}"),
+        PlanFact("Left out", join_names_with_limit(plan.unchosen_files, 3)),
     ]
 
 
-def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
+def describe_added_commits(plan: MergePlan, options: MergeOptions) -> tuple[str, str] | None:
+    """Return what the target gains, such as `1 commit` and `3 files, +61 -18`, or None if there is no commit yet."""
+    if not plan.commit_subjects:
+        return None
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.shortstat)}
     size = f"{_pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
+    size += ", plus the uncommitted files" * plan.will_commit_uncommitted_files(options)
+    return _pluralize(len(plan.commit_subjects), "commit"), size
+
+
+def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     hooks = plan.hooks_to_run(options)
     conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts) or "In renamed folders"
     if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
     if plan.will_commit_uncommitted_files(options):
-        size += ", plus the uncommitted files"
         conflicts += ", not counting the uncommitted files" * bool(plan.result.tree)
     uncommitted = _pluralize(len(plan.uncommitted_files), "uncommitted file")
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
     return [
-        ("Bypasses", plan.open_pull_request),
-        ("First", files if plan.will_commit_uncommitted_files(options) else ""),
-        ("Adds", f"{_pluralize(len(plan.commit_subjects), 'commit')}, {size}" if plan.commit_subjects else ""),
-        ("", join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; ")),
-        ("Stacked", "Only its own commits are copied" * (plan.leaves_out_snapshot and options.method == MERGE)),
-        ("Conflicts", conflicts if plan.commit_subjects else ""),
-        (
+        PlanFact("Bypasses", plan.open_pull_request),
+        PlanFact("First", files if plan.will_commit_uncommitted_files(options) else ""),
+        PlanFact("Adds", ", ".join(describe_added_commits(plan, options) or ()), FactRole.ROUTINE),
+        PlanFact(
+            "",
+            join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; "),
+            FactRole.ROUTINE,
+        ),
+        PlanFact("Stacked", "Only its own commits are copied" * (plan.leaves_out_snapshot and options.method == MERGE)),
+        PlanFact(
+            "Conflicts",
+            conflicts if plan.commit_subjects else "",
+            FactRole.NO_CONFLICTS if plan.result.tree else FactRole.CONFLICTS,
+        ),
+        PlanFact(
             "Pulls",
             f"The newer commits of the remote's {plan.target} that it is built on" * (plan.commits.start != plan.onto),
         ),
-        ("Hooks", ", ".join(hooks)),
-        ("Skips", "; ".join(_list_skipped_steps(plan, options))),
-        ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
+        PlanFact("Hooks", ", ".join(hooks)),
+        PlanFact("Skips", "; ".join(_list_skipped_steps(plan, options))),
+        PlanFact(
+            "Updates",
+            describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted),
+            FactRole.NOTABLE if plan.interrupted else FactRole.ROUTINE,
+        ),
     ]
 
 

@@ -12,7 +12,7 @@ import re
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.github.values import NOT_ON_GITHUB, GitHubRepository
+from sot_tui.github.values import GitHubRepository
 from sot_tui.work import gh, git
 
 _PREFERRED_NAMES = ("upstream", "github", "origin")
@@ -102,7 +102,7 @@ def read_repository_remotes(folder: str) -> RepositoryRemotes:
         if by["fetch"] and by["push"]
     ]
     if not any(remote.fetches_from for remote in remotes):
-        raise NotOnGitHubError(NOT_ON_GITHUB)
+        raise NotOnGitHubError("None of the repository's remotes is on a GitHub host that gh is signed in to")
     entries = (entry.partition("\n") for entry in git.read_nul_separated_output(folder, "config", "-z", "--list"))
     settings = {key: value for key, _, value in entries}
     remotes.sort(

@@ -71,6 +71,7 @@ class FileDiff(NamedTuple):
     """Identifies this change of this file, for marking it as viewed. Empty if the file could not be read."""
     generated: str = ""
     """`lock file` or `generated` if the file is folded at first."""
+    had_conflict: bool = False
 
 
 class ReviewDiff(NamedTuple):

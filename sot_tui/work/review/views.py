@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from sot_tui.work.review.values import ReviewedVersion
     from sot_tui.work.timed_process import GitReader
 
-CONFLICT_NOTE = "had a conflict"
-
 
 def build_review_diff(
     reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion
@@ -41,7 +39,7 @@ def build_review_diff(
     files = (
         entry._replace(
             fingerprint=_fingerprint_file_change(since_base.get(entry.file.path, entry.file)),
-            generated="" if CONFLICT_NOTE in entry.file.note else generated.get(entry.file.path, ""),
+            generated="" if entry.had_conflict else generated.get(entry.file.path, ""),
         )
         for entry in result.files
     )
@@ -90,8 +88,9 @@ def _build_diff_excluding_base_changes(reader: GitReader, snapshot: GitSnapshot,
     for path in by_path.keys() & expected.conflicts:
         file, patches, *_ = by_path[path]
         by_path[path] = FileDiff(
-            file._replace(note=", ".join(filter(None, (file.note, CONFLICT_NOTE)))),
+            file._replace(note=", ".join(filter(None, (file.note, "had a conflict")))),
             tuple(patch.replace(base_label, snapshot.base).replace(seen_label, "what you saw") for patch in patches),
+            had_conflict=True,
         )
     note = f"Changes that came from {snapshot.base} are left out"
     if expected.conflicts:

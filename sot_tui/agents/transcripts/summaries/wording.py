@@ -62,7 +62,7 @@ def extract_error_message(error: str) -> str:
     return get_nested_text(quoted, "error", "message") or error
 
 
-def describe_tool_call(tool: str, arguments: object) -> str:
+def describe_tool_call(tool: str, arguments: object, default_verb: str = "Using") -> str:
     """Describe a tool call, such as "Running pytest -q" or "Editing rank.py"."""
     if question := extract_question(arguments):
         return f"Asking: {question}"
@@ -78,7 +78,7 @@ def describe_tool_call(tool: str, arguments: object) -> str:
             subject = command or next(filter(None, (get_nested_text(arguments, key) for key in keys.split())), "")
             if subject:
                 return to_one_line(f"{verb} {os.path.basename(subject) if 'path' in keys and not command else subject}")
-    return to_one_line(f"Using {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
+    return to_one_line(f"{default_verb} {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
 
 
 def extract_shell_command(arguments: object) -> str:

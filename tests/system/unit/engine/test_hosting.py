@@ -229,7 +229,7 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
             LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is"),
         ),
         (CreateTempFileForEditor("x"), EditorTempFile(fault="why; no file was made")),
-        (client.SendPrompt("anna", "x"), client.SendPromptResult(good=False, sentence="Not sent: why")),
+        (client.SendPrompt("anna", "x"), client.SendPromptResult(good=False, sentence="Not sent: why", refusal="why")),
         (client.RemovePrompt("p"), CommandOutcome(good=False, sentence="why; nothing was written")),
         (MarkMessageBatchRead(1), CommandOutcome(good=True)),
         (ReadInbox("anna"), None),
