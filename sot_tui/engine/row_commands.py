@@ -13,12 +13,12 @@ from sot_tui.engine.client import (
     CommandOutcome,
     CreateRow,
     EventTopic,
-    SendPrompt,
     SetPromptQueuePaused,
     StartRowResult,
 )
 from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.conditions.prompt_intake import send_first_task
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.engine.rows import new_row, past_conversation
@@ -44,7 +44,7 @@ async def _create_terminal(context: CommandContext, command: CreateRow) -> Start
         ):  # the queued prompts were written for another conversation
             await context.run_command(SetPromptQueuePaused(key))
         if command.task.strip():
-            await context.run_command(SendPrompt(key, command.task, first_task=True))
+            await send_first_task(context, key, command.task)
     return result
 
 

@@ -20,7 +20,7 @@ from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.conditions import waiting_prompts
+from sot_tui.engine.conditions import prompt_intake, waiting_prompts
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
 from sot_tui.engine.features import SERVICES
 from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed, ServiceRecovered
@@ -78,6 +78,7 @@ FEATURES = (
     planned_commands,
     prompt_commands,
     prompt_completions,
+    prompt_intake,
     pull_request_commands,
     row_commands,
     stay_awake,

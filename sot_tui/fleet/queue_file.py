@@ -67,6 +67,11 @@ class StoredPromptQueue(NamedTuple):
         running = (prompt for prompt in self.prompts if prompt.skips_pause or not self.paused)
         return next((prompt.continuation for prompt in running if prompt.continuation), None)
 
+    def with_hold(self, hold: str, reason: str) -> StoredPromptQueue:
+        """Pause all of its prompts, including those that were to go ahead of an earlier pause."""
+        prompts = tuple(prompt._replace(skips_pause=False) for prompt in self.prompts)
+        return self._replace(prompts=prompts, hold=hold, paused=reason, awaits_typing=False)
+
     def to_prompt_queue(self, waiting: str = "", line: str = "") -> PromptQueue:
         """Convert to a `PromptQueue`, the read-only form that the dashboard shows."""
         prompts = tuple(

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.client import SendPrompt
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 
 if TYPE_CHECKING:
@@ -72,8 +71,8 @@ class TrySender:
             return
         refusal = "its queue is paused"
         if not agent.queue.paused:
-            prompt = SendPrompt(agent.id, record.details.fix_prompt, record.prompt_id)
-            result = await self._core.get(PromptDispatcher).send_prompt(prompt, wait=False)
+            prompts = self._core.get(PromptDispatcher)
+            result = await prompts.send_prompt(agent.id, record.details.fix_prompt, record.prompt_id)
             refusal = "" if result.good else result.reason
         if records.get(agent.id) is record and (is_overdue or not refusal):
             records[agent.id] = end_tries(record, refusal) if refusal else record._replace(is_prompt_queued=True)

@@ -9,11 +9,11 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, SendPrompt
+from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents
 from sot_tui.engine.limits import accounts
-from sot_tui.engine.limits.auto_continue import CONTINUE_PROMPT, AutoContinuer
+from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.prompts import keyboard
-from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.prompts.dispatcher import CONTINUE_PROMPT, PromptDispatcher
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import labels
@@ -92,10 +92,11 @@ class UsageLimitHandler:
         now, session = self._core.home.clock.now(), agent.evidence.session
         plugin = self._prompts.plugins.get_route_for_pid(session.pid)
         would_be_told_twice = plugin and not plugin.controls_turns and agent.continues_by_itself(now)
-        outcome = await self._prompts.send_prompt(
-            SendPrompt(agent.id, CONTINUE_PROMPT),
-            first=not would_be_told_twice or agent.status(now).until > now,
-            continuation=Continuation(now, session.id) if agent.status(now).is_temporary_stop else None,
+        outcome = await self._prompts.send_continue(
+            agent.id,
+            Continuation(now, session.id) if agent.status(now).is_temporary_stop else None,
+            ignores_limit=not would_be_told_twice or agent.status(now).until > now,
+            wait=True,
         )
         return CommandOutcome(outcome.good, outcome.reason)
 
@@ -115,8 +116,8 @@ class UsageLimitHandler:
         if refused := await rows.change_account(row.id, account, command.asker, copy_conversation):
             return CommandOutcome(good=False, sentence=refused.sentence)
         if was_limited:
-            outcome = await self._prompts.send_prompt(
-                SendPrompt(make_terminal_agent_id(row.id), CONTINUE_PROMPT), first=True
+            outcome = await self._prompts.send_continue(
+                make_terminal_agent_id(row.id), None, ignores_limit=True, wait=True
             )
             if not outcome.good:
                 return CommandOutcome(

@@ -20,7 +20,6 @@ from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, Saved
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.limits import hand_over_notes
-from sot_tui.engine.prompts import pausing
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
 from sot_tui.engine.rows import environment_origin, launch, run_folder
 from sot_tui.engine.rows.resume import resuming
@@ -40,7 +39,6 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.queue_file import AGENT_ENDED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 
@@ -49,6 +47,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import HandOverWork
     from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.prompts.queues import PromptQueueStore
     from sot_tui.engine.rows.row import Row
     from sot_tui.fleet.agent_view import AgentView
 
@@ -164,16 +163,16 @@ class HandOverService:
         return hand_over._replace(step=PROMPTING)
 
     async def _prompt(self, hand_over: HandOver) -> HandOver | None:
-        await self._queue_first_prompt(hand_over)
+        queues = await self._wait_for_delivery(hand_over.row)
+        await queues.put_task_first(hand_over.row, hand_over.prompt, hand_over.prompt_id, self._name(hand_over.row))
         notify_test_of_race_point("hand-over.queued")
         clock, silent_secs = self._core.home.clock, 0.0
         while True:
-            (row, agent), queue = self._find(hand_over.row), await self._read_queue(hand_over.row)
-            prompt = next((queued for queued in queue.prompts if queued.id == hand_over.prompt_id), None)
+            (row, agent), prompt = self._find(hand_over.row), queues.read_text(hand_over.prompt_id)
             if prompt and row.phase in FINAL_PHASES:
                 resumes = hand_over.resumes_first and not await self._in_thread(partial(self._was_ended_by_user, row))
                 return self._give_up(hand_over._replace(resumes_first=resumes), row.ended or row.activation_error)
-            if prompt is None or (silent_secs > START_SECS and agent.session):  # then its queue tells what is wrong
+            if not prompt or (silent_secs > START_SECS and agent.session):  # then its queue tells what is wrong
                 break
             if silent_secs > START_SECS:
                 return self._give_up(hand_over, f"it was not ready after {START_SECS:g} s")
@@ -181,7 +180,7 @@ class HandOverService:
             is_active = agent.status(clock.now()).reported in {State.BLOCKED, State.WORKING}
             silent_secs = 0.0 if is_active else silent_secs + _POLL_SECS
         # A "continue" that waits for the first agent's limit means nothing to its successor.
-        await self._change_queue(hand_over.row, lambda queue: _without(queue, lambda queued: queued.continuation))
+        await queues.withdraw_continue(hand_over.row)
         self._report(hand_over, f"was handed over to {_agent_name(hand_over.successor)}", good=True)
         return None
 
@@ -192,10 +191,8 @@ class HandOverService:
     async def _return(self, hand_over: HandOver) -> HandOver | None:
         row, _ = self._find(hand_over.row)
         await self._withdraw_prompt(hand_over, hand_over.failure)
-        await self._change_queue(
-            row.id,
-            lambda queue: queue if queue.hold else pausing.hold_queue(queue, AGENT_ENDED, "the hand-over failed"),
-        )
+        async with self._prompts.open_queues_for_editing() as queues:
+            await queues.hold_until_prompted(row.id, "the hand-over failed")
         is_restored = row.run != hand_over.run and row.agent == hand_over.first.agent
         refused = None if is_restored else await self._restore_first(hand_over)
         outcome = f". {_agent_name(hand_over.first)} was resumed" * hand_over.resumes_first
@@ -221,46 +218,24 @@ class HandOverService:
 
     # -- the queue -----------------------------------------------------------------------------------------------------
 
-    async def _read_queue(self, row: str) -> StoredPromptQueue:
-        async with self._prompts.open_queues_for_editing() as queues:
-            return queues.queues.get(make_terminal_agent_id(row), StoredPromptQueue())
-
-    async def _change_queue(self, row: str, change: Callable[[StoredPromptQueue], StoredPromptQueue]) -> None:
-        async with self._prompts.open_queues_for_editing() as queues:
-            await queues.update_queue(make_terminal_agent_id(row), change)
-
-    async def _wait_for_delivery(self, row: str) -> None:
+    async def _wait_for_delivery(self, row: str) -> PromptQueueStore:
         """Wait until the fate of a prompt that is being sent is recorded. The queue's worker bounds that time."""
-        while any(prompt.attempt for prompt in (await self._read_queue(row)).prompts):  # noqa: ASYNC110
+        while True:
+            async with self._prompts.open_queues_for_editing() as queues:
+                if not queues.is_sending(make_terminal_agent_id(row)):
+                    return queues
             await asyncio.sleep(_POLL_SECS)
-
-    async def _queue_first_prompt(self, hand_over: HandOver) -> None:
-        await self._wait_for_delivery(hand_over.row)
-        now, name = self._core.home.clock.now(), self._name(hand_over.row)
-        prompt = StoredPrompt(
-            hand_over.prompt_id, hand_over.prompt, now, skips_pause=True, first_task=True, ignores_limit=True
-        )
-        async with self._prompts.open_queues_for_editing() as queues:
-            is_known = queues.find_queue_key_for_prompt(prompt.id) or queues.was_delivered(prompt.id)
-        if not is_known:
-            await self._change_queue(
-                hand_over.row,
-                lambda queue: queue._replace(prompts=(prompt, *queue.prompts), name=name, awaits_typing=False),
-            )
 
     async def _withdraw_prompt(self, hand_over: HandOver, reason: str) -> None:
         """Take the successor's prompt out of the queue. If the user wrote any of it, it becomes a draft."""
-        await self._wait_for_delivery(hand_over.row)
-        queue = await self._read_queue(hand_over.row)
-        text = next((queued.text for queued in queue.prompts if queued.id == hand_over.prompt_id), hand_over.prompt)
+        queues = await self._wait_for_delivery(hand_over.row)
+        text = queues.read_text(hand_over.prompt_id) or hand_over.prompt
         if text != hand_over.suggested_prompt:
             draft = SavedDraft(UNSENT_PROMPT + hand_over.prompt_id, "", text, "Prompt for a hand-over", reason)
             save = partial(self._core.get(open_window_store).save_draft, draft)
             if error := await self._core.run_in_thread("desk", save):
                 raise RefusedError(error)
-        await self._change_queue(
-            hand_over.row, lambda queue: _without(queue, lambda queued: queued.id == hand_over.prompt_id)
-        )
+        await queues.withdraw(hand_over.prompt_id)
 
     # -- look-ups ------------------------------------------------------------------------------------------------------
 
@@ -298,10 +273,6 @@ def _plan_successor(first: AgentLaunch, agent: str, notes_folder: str) -> AgentL
     kept = arguments.select_arguments_for_restart(table, successor.arguments)
     reading = tuple(word.replace("{folder}", notes_folder) for word in table.allow_reading)
     return successor._replace(arguments=kept if set(reading) <= set(kept) else (*kept, *reading))
-
-
-def _without(queue: StoredPromptQueue, is_unwanted: Callable[[StoredPrompt], object]) -> StoredPromptQueue:
-    return queue._replace(prompts=tuple(prompt for prompt in queue.prompts if not is_unwanted(prompt)))
 
 
 def _agent_name(agent: AgentLaunch) -> str:

@@ -6,16 +6,17 @@ the task, and any other gets "continue". A task that the user has stopped or end
 
 from __future__ import annotations
 
+from contextlib import suppress
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.engine.client import RemovePrompt, ResumeRow, SendPrompt, SetPromptQueuePaused
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import ResumeRow, SetPromptQueuePaused
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions.judge import ConditionJudge
-from sot_tui.engine.limits.auto_continue import CONTINUE_PROMPT
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.prompts.dispatcher import CONTINUE_PROMPT, PromptDispatcher
 from sot_tui.fleet.checks.current import get_current_check, has_finished_turn
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.roster import get_roster
@@ -42,6 +43,7 @@ class _Step(Enum):
 class TaskRecovery:
     def __init__(self, core: EngineCore) -> None:
         self._core, self._store, self._clock = core, core.get(TaskStore), core.home.clock
+        self._prompts = core.get(PromptDispatcher)
         self._pending: dict[str, tuple[_Step | None, float]] = {}
 
     async def look_after(self, stored: StoredTask) -> None:
@@ -52,8 +54,7 @@ class TaskRecovery:
         if not (agent and agent.row) or ENDED_BY_USER in agent.row.ended or _has_result(stored, agent, now):
             await self._store.save(removed=[task_id])
             return
-        declined = (await self._core.get(PromptDispatcher).wait_until_running()).declined_to_continue
-        if agent.queue_key in declined:
+        if (await self._prompts.wait_until_running()).has_user_removed_continue(agent):
             await self._store.save(removed=[task_id])
             return
         if agent.status(now).state is State.WORKING and agent.row.started != stored.run_started:
@@ -79,12 +80,12 @@ class TaskRecovery:
             await run(SetPromptQueuePaused(agent.id, paused=False))
             return
         if agent.stuck_queue:
-            await run(RemovePrompt(agent.stuck_queue.prompts[0].id))
-            (await self._core.get(PromptDispatcher).wait_until_running()).declined_to_continue.discard(agent.queue_key)
+            queues = await self._prompts.wait_until_running()
+            with suppress(RefusedError):  # the user has just sent or removed it
+                await queues.edit_prompt(agent.stuck_queue.prompts[0].id, by_user=False)
         is_empty = _has_readable_conversation(agent) and not (session and session.transcript and session.title)
         text = task.text if is_empty else CONTINUE_PROMPT
-        prompt = SendPrompt(agent.id, text, f"{task.prompt_id}-{stored.restarts}", first_task=is_empty)
-        await self._core.get(PromptDispatcher).send_prompt(prompt, wait=False, first=True)
+        await self._prompts.send_prompt_next(agent.id, text, f"{task.prompt_id}-{stored.restarts}", first_task=is_empty)
 
 
 def _has_readable_conversation(agent: AgentView) -> bool:

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.client import CreateRow, EventTopic, SendPrompt
+from sot_tui.engine.client import CreateRow, EventTopic
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions.judge import ConditionJudge
+from sot_tui.engine.conditions.prompt_intake import send_first_task
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.limits.auto_continue import AutoContinuer
@@ -65,7 +66,7 @@ class TaskStart:
         if task.name:
             marks = UserPreferencesFile(core.home, core.environ)
             await core.pool.run(partial(marks.update_preferences, agent_id, {"name": task.name}))
-        sent = await self._context.run_command(SendPrompt(agent_id, task.text, task.prompt_id, first_task=True))
+        sent = await send_first_task(self._context, agent_id, task.text, task.prompt_id)
         if not sent.good:
             raise RefusedError(sent.reason)
         core.get(ConditionJudge).expect_turn(agent_id)

@@ -1,4 +1,4 @@
-"""Handles the prompt commands. Runs one worker per prompt queue, and saves a removed agent's prompts as drafts."""
+"""Queues prompts for agents. Runs one worker per prompt queue, and saves a removed agent's prompts as drafts."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.prompts import delays, keyboard, pausing
+from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.attaching import Addressee, has_files_to_attach
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.engine.prompts.queues import PromptQueueStore
@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Continuation
 
+CONTINUE_PROMPT = "continue"
 REPLY_SECS = 3.0
 """How long a sender waits to learn whether an idle agent accepted the prompt."""
 START_SECS = 10.0
@@ -119,8 +120,25 @@ class PromptDispatcher:
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
-    async def send_prompt(
-        self, command: SendPrompt, *, wait: bool = True, first: bool = False, continuation: Continuation | None = None
+    async def send_prompt(self, agent_id: str, text: str, prompt_id: str) -> SendPromptResult:
+        """Add a prompt to an agent's queue. Repeating this with the same id does not send it twice."""
+        return await self.accept(SendPrompt(agent_id, text, prompt_id))
+
+    async def send_prompt_next(
+        self, agent_id: str, text: str, prompt_id: str, *, first_task: bool = False
+    ) -> SendPromptResult:
+        """Like `send_prompt`, but ahead of the other prompts, and despite a pause or a usage limit."""
+        return await self.accept(SendPrompt(agent_id, text, prompt_id, first_task), first=True)
+
+    async def send_continue(
+        self, agent_id: str, continuation: Continuation | None, *, ignores_limit: bool = False, wait: bool = False
+    ) -> SendPromptResult:
+        """Queue "continue" ahead of the other prompts, in place of an earlier one."""
+        command = SendPrompt(agent_id, CONTINUE_PROMPT)
+        return await self.accept(command, wait=wait, first=ignores_limit, continuation=continuation)
+
+    async def accept(
+        self, command: SendPrompt, *, wait: bool = False, first: bool = False, continuation: Continuation | None = None
     ) -> SendPromptResult:
         """Queue a prompt for an agent and, with `wait`, wait briefly for its delivery.
 
@@ -209,12 +227,7 @@ class PromptDispatcher:
         deadline = self._clock.monotonic() + REPLY_SECS
         runner.wake.set()
         while await wait_for_event(runner.stepped, deadline - self._clock.monotonic()):
-            queue, readiness = self._queues.queues.get(key), runner.worker.readiness
-            if queue is None or queue.prompts[0].id != prompt_id or readiness.busy:
-                return
-            if queue.paused and not queue.prompts[0].skips_pause:
-                return
-            if runner.agent and delays.explain_delay(runner.agent, queue.prompts[0], self._clock.now()):
+            if key not in self._queues.queues or runner.worker.is_held_up(runner.agent, prompt_id):
                 return
 
     def _format_send_result(self, key: str, name: str, *, delivered: bool) -> str:
@@ -237,7 +250,7 @@ class PromptDispatcher:
         def set_queue_paused(queue: StoredPromptQueue) -> StoredPromptQueue:
             if not paused:
                 return queue._replace(hold="", paused="", acknowledged=None)
-            return pausing.hold_queue(queue, BY_USER, "you paused it")
+            return queue.with_hold(BY_USER, "you paused it")
 
         await self._queues.update_queue(key, set_queue_paused)
         self._get_or_create_queue_runner(key).wake.set()
@@ -318,7 +331,8 @@ class PromptDispatcher:
             runner.wake.clear()
             stepped, runner.stepped, pause = runner.stepped, asyncio.Event(), RETRY_SECS
             try:
-                if self._hand_overs.holds_back(parse_terminal_id(key), self._queues.queues[key].prompts[0]):
+                prompt = self._queues.queues[key].prompts[0]
+                if not prompt.attempt and self._hand_overs.holds_back(parse_terminal_id(key), prompt.id):
                     self._queues.set_waiting_reason(key, "it is being handed over", "")
                 elif runner.agent and self._rows.has_finished_startup_checks:
                     last_seen = self._clock.monotonic()

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.prompts import keyboard, pausing
+from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.prompts.queues import hold_after_interrupt
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.server_route import ServerRoute
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -17,7 +18,6 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import PLUGIN
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
-from sot_tui.fleet.queue_file import StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 
@@ -58,11 +58,11 @@ class TurnInterrupter:
     async def _stop_turn(self, agent: AgentView, queues: PromptQueueStore) -> bool:
         route, key = self._choose_route(agent), agent.queue_key
         # Before the interrupt, or else a turn that ends meanwhile would start the next prompt.
-        await queues.update_queue(key, pausing.hold_after_interrupt)
+        await queues.update_queue(key, hold_after_interrupt)
         deadline, was_asked = self._clock.monotonic() + STOP_SECS, False
         while self._clock.monotonic() < deadline:
             agent = get_roster(self._core.fleet).refresh(agent)
-            is_sending = any(prompt.attempt for prompt in queues.queues.get(key, StoredPromptQueue()).prompts)
+            is_sending = queues.is_sending(key)
             if (await route.check_readiness()).busy or agent.has_open_dialog(self._clock.now()):
                 was_asked = was_asked or await route.interrupt()
             elif not is_sending:

@@ -5,20 +5,26 @@ from __future__ import annotations
 import asyncio
 import errno
 from functools import partial
+from itertools import filterfalse
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompting import syntax
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.prompts import route
 from sot_tui.fleet import queue_file
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.planned.conditions import NOW
 from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredPromptQueue
+from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.planned.conditions import StartCondition
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.conditions import ConditionVerdict, StartCondition
 
 MAX_PROMPTS = 200
 """Per queue."""
@@ -36,7 +42,7 @@ class PromptQueueStore:
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._stored = QueueFileContents({})
-        self.declined_to_continue: set[str] = set()
+        self._declined_to_continue: set[str] = set()
         """The queues from which the user has removed a "continue"."""
         self._changing = asyncio.Lock()
         self.changed = asyncio.Event()
@@ -70,7 +76,24 @@ class PromptQueueStore:
         """Return whether a prompt is among the most recently delivered ones."""
         return prompt_id in self._stored.delivered
 
-    def find_queue_key_for_prompt(self, prompt_id: str) -> str:
+    def has_accepted(self, prompt_id: str) -> bool:
+        return bool(self._find_queue_key(prompt_id)) or self.was_delivered(prompt_id)
+
+    def is_sending(self, key: str) -> bool:
+        return key in self.queues and any(prompt.attempt for prompt in self.queues[key].prompts)
+
+    def has_user_removed_continue(self, agent: AgentView) -> bool:
+        return agent.queue_key in self._declined_to_continue
+
+    def find_recipient(self, prompt_id: str) -> AgentView:
+        """Return the running agent for which a prompt is queued. Raises RefusedError."""
+        key = self._find_queue_key(prompt_id)
+        agent = next((agent for agent in get_roster(self._core.fleet) if key and agent.queue_key == key), None)
+        if agent is None or agent.ended:
+            raise RefusedError("its agent has ended" if key else "that prompt is no longer queued")
+        return agent
+
+    def _find_queue_key(self, prompt_id: str) -> str:
         """Return the key of the queue that holds a prompt, or an empty string."""
         return next(
             (key for key, queue in self.queues.items() if any(queued.id == prompt_id for queued in queue.prompts)), ""
@@ -114,7 +137,7 @@ class PromptQueueStore:
         """
 
         def insert_prompt(queue: StoredPromptQueue) -> StoredPromptQueue:
-            if self.find_queue_key_for_prompt(prompt.id) or self.was_delivered(prompt.id):
+            if self.has_accepted(prompt.id):
                 return queue
             size = sum(len(queued.text) for other in self.queues.values() for queued in other.prompts) + len(
                 prompt.text
@@ -139,7 +162,9 @@ class PromptQueueStore:
 
         await self.update_queue(key, insert_prompt)
 
-    async def edit_prompt(self, prompt_id: str, *, text: str = "", position: int | None = None) -> None:
+    async def edit_prompt(
+        self, prompt_id: str, *, text: str = "", position: int | None = None, by_user: bool = True
+    ) -> None:
         """Change a queued prompt's text or position. If neither is given, remove the prompt."""
 
         def edit_or_move_prompt(queue: StoredPromptQueue) -> StoredPromptQueue:
@@ -153,8 +178,8 @@ class PromptQueueStore:
                 prompt = prompt._replace(continuation=None)
             if syntax.find_references(text) - syntax.find_references(prompt.text):
                 prompt = prompt._replace(attach=True)
-            if prompt.continuation and not text and position is None:
-                self.declined_to_continue.add(self.find_queue_key_for_prompt(prompt_id))
+            if by_user and prompt.continuation and not text and position is None:
+                self._declined_to_continue.add(self._find_queue_key(prompt_id))
             if text or position is not None:
                 first_free = int(bool(prompts and prompts[0].attempt))
                 prompts.insert(
@@ -164,7 +189,7 @@ class PromptQueueStore:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
-        await self.update_queue(self.find_queue_key_for_prompt(prompt_id), edit_or_move_prompt)
+        await self.update_queue(self._find_queue_key(prompt_id), edit_or_move_prompt)
 
     async def reschedule_prompt(self, prompt_id: str, when: StartCondition) -> None:
         """Change what a prompt waits for. With "now" it goes next, despite a pause or a usage limit."""
@@ -178,7 +203,55 @@ class PromptQueueStore:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
-        await self.update_queue(self.find_queue_key_for_prompt(prompt_id), reschedule)
+        await self.update_queue(self._find_queue_key(prompt_id), reschedule)
+
+    async def record_verdict(self, prompt_id: str, judged: StartCondition, verdict: ConditionVerdict) -> None:
+        """Release a waiting prompt, or store what holds it. Ignored if the user has changed its condition meanwhile."""
+
+        def apply_verdict(queue: StoredPromptQueue) -> StoredPromptQueue:
+            prompt = next((queued for queued in queue.prompts if (queued.id, queued.when) == (prompt_id, judged)), None)
+            if prompt is None:
+                return queue
+            changed = prompt._replace(obstacle=verdict.obstacle, needs_user=verdict.needs_user)
+            if verdict.is_met:
+                changed = changed._replace(when=NOW, skips_pause=queue.paused == route.LIMIT and not queue.continuation)
+            if changed == prompt:
+                return queue
+            prompts = [changed if queued is prompt else queued for queued in queue.prompts]
+            prompts.sort(key=lambda queued: not (queued.attempt or queued.skips_pause))
+            return queue._replace(prompts=tuple(prompts))
+
+        await self.update_queue(self._find_queue_key(prompt_id), apply_verdict)
+
+    async def put_task_first(self, row: str, text: str, prompt_id: str, name: str) -> None:
+        """Put a task at the head of a terminal's queue, once, even if no agent runs. No delivery may be under way."""
+        now = self._core.home.clock.now()
+        task = StoredPrompt(prompt_id, text, now, skips_pause=True, first_task=True, ignores_limit=True)
+        if not self.has_accepted(prompt_id):
+            await self.update_queue(
+                make_terminal_agent_id(row),
+                lambda queue: queue._replace(prompts=(task, *queue.prompts), name=name, awaits_typing=False),
+            )
+
+    def read_text(self, prompt_id: str) -> str:
+        """Return a prompt's text, which the user may have edited, or "" if it is not queued."""
+        prompts = (prompt for queue in self.queues.values() for prompt in queue.prompts)
+        return next((prompt.text for prompt in prompts if prompt.id == prompt_id), "")
+
+    async def withdraw(self, prompt_id: str) -> None:
+        await self._discard(self._find_queue_key(prompt_id), lambda prompt: prompt.id == prompt_id)
+
+    async def withdraw_continue(self, row: str) -> None:
+        await self._discard(make_terminal_agent_id(row), lambda prompt: prompt.continuation is not None)
+
+    async def hold_until_prompted(self, row: str, reason: str) -> None:
+        await self.update_queue(
+            make_terminal_agent_id(row),
+            lambda queue: queue if queue.hold else queue.with_hold(queue_file.AGENT_ENDED, reason),
+        )
+
+    async def _discard(self, key: str, is_unwanted: Callable[[StoredPrompt], bool]) -> None:
+        await self.update_queue(key, lambda queue: queue._replace(prompts=(*filterfalse(is_unwanted, queue.prompts),)))
 
     def _find_unsent_prompt(self, queue: StoredPromptQueue, prompt_id: str) -> int:
         index = next((index for index, queued in enumerate(queue.prompts) if queued.id == prompt_id), None)
@@ -192,6 +265,10 @@ class PromptQueueStore:
         self._core.update_fleet(
             queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.queues.items()}
         )
+
+
+def hold_after_interrupt(queue: StoredPromptQueue) -> StoredPromptQueue:
+    return queue if queue.hold == queue_file.UNDELIVERED else queue.with_hold(queue_file.INTERRUPTED, route.ESC)
 
 
 def _is_replaced(queued: StoredPrompt, by: StoredPrompt) -> bool:

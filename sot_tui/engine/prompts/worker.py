@@ -8,13 +8,16 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.prompts import delays, pausing, route
+from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
+from sot_tui.engine.prompts.queues import hold_after_interrupt
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.prompts.routes import SETTLE_SECS
+from sot_tui.fleet import evidence
 from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import TURN_END_SECS
+from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values import State
 from sot_tui.wake.input_box import DRAFT
 
@@ -29,7 +32,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 
 RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
+RESET_MARGIN_SECS = 3.0
+"""Our clock may be ahead of the API's."""
 
+_COMMANDS_WITHOUT_USAGE = frozenset({"/model", "/login", "/logout", "/usage", "/status", "/rename", "/exit", "/quit"})
+_OVERTAKEN = "you typed in its terminal while a prompt waited, so that was not sent"
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
 
 
@@ -81,7 +88,7 @@ class PromptQueueWorker:
             self.readiness = PromptReadiness(busy=True)
             await self._publish_waiting_reason(NOT_RUNNING if prompt.first_task else "", agent)
             if not prompt.first_task:  # a first task waits for the agent's restart
-                await self._queues.update_queue(self._key, pausing.hold_after_agent_ended)
+                await self._queues.update_queue(self._key, _hold_after_agent_ended)
             return TICK_SECS
         prompt_route = self._routes.choose_route(agent, prompt)
         self.readiness = await self._check_readiness(agent, prompt_route)
@@ -90,9 +97,7 @@ class PromptQueueWorker:
         self._wait_for_turn_end(agent, queue)
 
         def follow_agent(queue: StoredPromptQueue) -> StoredPromptQueue:
-            current = tuple(
-                queued for queued in queue.prompts if not delays.has_lapsed(agent, queued, self._clock.now())
-            )
+            current = tuple(queued for queued in queue.prompts if not _has_lapsed(agent, queued, self._clock.now()))
             queue = self._pause_queue_if_turn_cut_short(queue._replace(prompts=current), prompt_route.route_id)
             return self._hold_queue_if_overtaken(queue)
 
@@ -101,6 +106,14 @@ class PromptQueueWorker:
         if queue is None or queue.prompts[0] != prompt:
             return 0.0
         return await self._deliver_or_wait(agent, queue, prompt_route)
+
+    def is_held_up(self, agent: AgentView | None, prompt_id: str) -> bool:
+        """Return whether a queued prompt waits for more than a moment, as of the last step."""
+        queue = self._queues.queues[self._key]
+        prompt = queue.prompts[0]
+        if prompt.id != prompt_id or self.readiness.busy or (queue.paused and not prompt.skips_pause):
+            return True
+        return bool(agent and _explain_delay(agent, prompt, self._clock.now()))
 
     def _wait_for_turn_end(self, agent: AgentView, queue: StoredPromptQueue) -> None:
         """Hold the next prompt until the turn's end is reported, because its outcome may pause the queue.
@@ -117,7 +130,7 @@ class PromptQueueWorker:
         if prompt.when.kind or (queue.paused and not prompt.skips_pause):
             await self._publish_waiting_reason("", agent)
             return TICK_SECS
-        if not readiness.busy and (delay := delays.explain_delay(agent, prompt, self._clock.now())):
+        if not readiness.busy and (delay := _explain_delay(agent, prompt, self._clock.now())):
             await self._publish_waiting_reason(delay, agent, passes=True)
             return TICK_SECS
         await self._publish_waiting_reason(
@@ -172,7 +185,7 @@ class PromptQueueWorker:
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
             self._left_in_box = ""
-            return pausing.hold_after_failed_delivery(
+            return _hold_after_failed_delivery(
                 queue, DeliveryResult(DeliveryStatus.UNKNOWN, "a turn began while it stood in the input box")
             )
         # Each route has its own id for a turn, and the route changes when a plugin reconnects after a restart.
@@ -188,7 +201,7 @@ class PromptQueueWorker:
         stop = readiness.stop if readiness.turn != queue.acknowledged else ""
         is_interrupt = queue.hold == INTERRUPTED or (stop == route.ESC and not queue.hold)
         if stop and is_interrupt and not queue.continuation and self._clock.monotonic() >= self._settled_at:
-            held = pausing.hold_after_interrupt(queue)
+            held = hold_after_interrupt(queue)
             # A correction that the user has sent since the turn stopped still goes ahead.
             return (
                 held if self._was_working else held._replace(prompts=queue.prompts, awaits_typing=queue.awaits_typing)
@@ -205,7 +218,7 @@ class PromptQueueWorker:
         if readiness.needs_typing or (readiness.stop == route.ESC and readiness.obstacle == DRAFT):
             return queue._replace(awaits_typing=True)
         if queue.awaits_typing and (readiness.busy or not (readiness.obstacle or readiness.stop == route.ESC)):
-            return pausing.hold_queue(queue, UNDELIVERED, pausing.OVERTAKEN)
+            return queue.with_hold(UNDELIVERED, _OVERTAKEN)
         return queue
 
     async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
@@ -243,11 +256,11 @@ class PromptQueueWorker:
         def apply_delivery_result(queue: StoredPromptQueue) -> StoredPromptQueue:
             rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
             if status is DeliveryStatus.DELIVERED:
-                return pausing.resume_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
+                return _resume_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
                 return queue._replace(prompts=rest)
             queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
-            return queue if status is DeliveryStatus.NOT_NOW else pausing.hold_after_failed_delivery(queue, delivery)
+            return queue if status is DeliveryStatus.NOT_NOW else _hold_after_failed_delivery(queue, delivery)
 
         if status is not DeliveryStatus.NOT_NOW:
             self._left_in_box = (
@@ -274,7 +287,56 @@ class PromptQueueWorker:
             self._core.apply_event(
                 LogOnlyEvent(
                     EventTopic.NOTICE,
-                    f"{name}: {pausing.describe_failed_delivery(delivery)}. It stays queued",
+                    f"{name}: {_describe_failed_delivery(delivery)}. It stays queued",
                     good=False,
                 )
             )
+
+
+def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:
+    """Return what a prompt for an idle agent waits for, or "" if it can be sent."""
+    if prompt.ignores_limit or prompt.text.partition(" ")[0] in _COMMANDS_WITHOUT_USAGE:
+        return ""
+    status, continuation = agent.status(now), prompt.continuation
+    if status.reported is State.LIMITED and now < status.until + RESET_MARGIN_SECS:
+        return f"limited until {format_local_time(status.until, now)}"
+    if status.reported is State.LIMITED and 0 <= now - (status.since or 0.0) < evidence.SETTLE_SECS:
+        return "it has just met a usage limit"  # its log, which has the exact time of the reset, is read a moment later
+    if agent.continues_by_itself(now):
+        return "it is about to continue by itself"
+    if continuation and now < continuation.at:
+        return f"it continues at {format_local_time(continuation.at, now)}"
+    # Its log, which tells whether it has continued, can be behind its plugin or server.
+    return "it is working" if continuation and status.state is State.WORKING else ""
+
+
+def _has_lapsed(agent: AgentView, prompt: StoredPrompt, now: float) -> bool:
+    """Return whether a prompt is a "continue" for an agent that has gone on without it."""
+    if prompt.continuation is None or prompt.attempt:
+        return False
+    status, session = agent.status(now), agent.session
+    if session and prompt.continuation.session not in {"", session.id}:
+        return True
+    if session and session.transcript:
+        return max(session.turn_started, session.finished) > prompt.queued_at
+    is_restarting = agent.row is not None and agent.row.started > prompt.queued_at and status.is_starting
+    return status.state in {State.WORKING, State.DONE} and not is_restarting and (status.since or 0) > prompt.queued_at
+
+
+def _hold_after_agent_ended(queue: StoredPromptQueue) -> StoredPromptQueue:
+    return queue.with_hold(queue.hold or AGENT_ENDED, queue.paused if queue.hold else "the agent was ended")
+
+
+def _hold_after_failed_delivery(queue: StoredPromptQueue, delivery: DeliveryResult) -> StoredPromptQueue:
+    return queue.with_hold(UNDELIVERED, _describe_failed_delivery(delivery))
+
+
+def _resume_after_delivery(queue: StoredPromptQueue, prompt: StoredPrompt, stopped_turn: str) -> StoredPromptQueue:
+    # A slash command may begin no turn, and then the old stop is still the last one.
+    queue = queue._replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "", awaits_typing=False)
+    return queue.with_hold("", "") if queue.hold in {"", AGENT_ENDED} and not queue.continuation else queue
+
+
+def _describe_failed_delivery(delivery: DeliveryResult) -> str:
+    outcome = "may or may not have arrived" if delivery.status is DeliveryStatus.UNKNOWN else "was not delivered"
+    return f"a prompt {outcome}: {delivery.reason or 'the agent gave no reason'}"

@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.queue_file import StoredPrompt
 
 STOPPING, STARTING, PROMPTING, RETURNING = "stopping", "starting", "prompting", "returning"
 
@@ -56,12 +55,10 @@ class HandOverJournal:
         self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/hand-overs.json")
         self.by_row: Mapping[str, HandOver] = {}
 
-    def holds_back(self, row: str, prompt: StoredPrompt) -> bool:
+    def holds_back(self, row: str, prompt_id: str) -> bool:
         """Return whether a queued prompt must wait until the successor has had its first."""
         hand_over = self.by_row.get(row)
-        if hand_over is None or prompt.attempt:
-            return False
-        return (hand_over.step, hand_over.prompt_id) != (PROMPTING, prompt.id)
+        return hand_over is not None and (hand_over.step, hand_over.prompt_id) != (PROMPTING, prompt_id)
 
     async def load(self) -> None:
         async with self._lock:

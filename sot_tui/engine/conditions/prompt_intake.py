@@ -1,6 +1,6 @@
-"""Sends a new agent its first task, as a prompt or else as mail.
+"""Takes in the command that sends a prompt: now, once a condition is met, or as a new agent's first task.
 
-The user has no other copy of the text, so a task that cannot be queued at once is saved as a draft.
+The user has no other copy of a first task, so one that cannot be queued at once is saved as a draft.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
     CommandOutcome,
@@ -21,7 +22,8 @@ from sot_tui.engine.client import (
     SendPrompt,
     SendPromptResult,
 )
-from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.conditions.waiting_prompts import resolve_condition
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts.attaching import open_attachment_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
@@ -37,6 +39,25 @@ if TYPE_CHECKING:
 JOIN_SECS, POLL_SECS = 90.0, 0.2
 SESSION_SECS = 5.0
 """How long to wait for a user-defined agent to show that it accepts prompts, before falling back to mail."""
+
+
+async def send_first_task(context: CommandContext, agent_id: str, text: str, prompt_id: str = "") -> SendPromptResult:
+    """Give a new agent its task. It is checked and logged as a command of whoever started the agent."""
+    return await context.run_command(SendPrompt(agent_id, text, prompt_id, first_task=True))
+
+
+@command_handler(SendPrompt, log=EventTopic.ROW)
+async def _send_prompt(context: CommandContext, command: SendPrompt) -> SendPromptResult:
+    dispatcher = context.get(PromptDispatcher)
+    if command.when.kind:
+        try:
+            when = await resolve_condition(context.core, command.when, await dispatcher.find_agent(command.to))
+        except RefusedError as refused:
+            return command.build_refusal(refused.message)
+        return await dispatcher.accept(replace(command, when=when))
+    if command.first_task:
+        return await context.get(FirstTaskSender).send_task(command)
+    return await dispatcher.accept(command, wait=True)
 
 
 class FirstTaskSender:
@@ -58,7 +79,7 @@ class FirstTaskSender:
         address.
         """
         prompt = replace(command, id=command.id or os.urandom(16).hex())
-        outcome = await self._dispatcher.send_prompt(prompt, wait=False)
+        outcome = await self._dispatcher.accept(prompt)
         if outcome.good:
             return SendPromptResult(good=True, sentence=outcome.sentence, id=prompt.id)
         row = self._core.fleet.rows.get(parse_terminal_id(command.to))

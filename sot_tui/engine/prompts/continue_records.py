@@ -1,0 +1,86 @@
+"""Who is continued after a limit or a passing error, and how often each was tried: `tui/continuing.json`."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.fleet.agent_keys import parse_terminal_id
+from sot_tui.fleet.roster import get_roster
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.fleet.agent_view import AgentView
+
+_KEPT_SECS = 8 * 86400.0
+"""For an agent outside our terminals. It is longer than a weekly limit."""
+
+
+class ContinueRecord(NamedTuple):
+    written_at: float = 0.0
+    always: bool = False
+    """Without it, the record ends when the agent finishes a turn."""
+    retries: int = 0
+    handled_at: float = 0.0
+    """Stops before this time were dealt with, so a "continue" that the user removed stays removed."""
+
+
+class ContinueRecords:
+    """Hold `lock` from reading a record to saving it. The methods raise UnreadableError."""
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._clock, self.lock = core, core.home.clock, asyncio.Lock()
+        self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/continuing.json")
+        self._records: Mapping[str, ContinueRecord] | None = None
+        """By queue key."""
+
+    async def is_empty(self) -> bool:
+        return not await self._load()
+
+    async def find(self, agent: AgentView) -> ContinueRecord | None:
+        return (await self._load()).get(agent.queue_key)
+
+    async def save(self, agent: AgentView, record: ContinueRecord | None) -> None:
+        await self._save(agent.queue_key, record)
+
+    async def set_always(self, agent_id: str) -> None:
+        """The agent may be too new to be listed."""
+        agent = get_roster(self._core.fleet).find(agent_id)
+        key = (agent and agent.queue_key) or agent_id
+        await self._save(key, (await self._load()).get(key, ContinueRecord())._replace(always=True))
+
+    async def forget_removed_agents(self, rows: RowManager) -> None:
+        for key, record in (await self._load()).items():
+            if row_id := parse_terminal_id(key):
+                row = rows.find_terminal(row_id)
+                is_gone = row.created > record.written_at if row else rows.has_finished_startup_checks
+            else:
+                is_gone = self._clock.now() > record.written_at + _KEPT_SECS
+            if is_gone:
+                await self._save(key, None)
+
+    async def _load(self) -> Mapping[str, ContinueRecord]:
+        def read() -> dict[str, ContinueRecord]:
+            return self._file.read_or_default_only_if_missing(
+                lambda fields: {key: decode_stored(ContinueRecord, data) for key, data in fields["agents"].items()}, {}
+            )
+
+        if self._records is None:
+            self._records = await self._core.run_in_thread("prompts", read)
+        return self._records
+
+    async def _save(self, key: str, record: ContinueRecord | None) -> None:
+        records = {other: kept for other, kept in (await self._load()).items() if other != key}
+        if record:
+            records[key] = record._replace(written_at=self._clock.now())
+        await self._core.run_in_thread(
+            "prompts", partial(self._file.write_or_raise_user_error, {"agents": encode_value(records)})
+        )
+        self._records = records
