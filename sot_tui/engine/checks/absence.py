@@ -12,7 +12,7 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.features import add_service
-from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
+from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS, has_tasks
 from sot_tui.fleet.values import Absence
 
 if TYPE_CHECKING:
@@ -48,9 +48,9 @@ class AbsenceTracker:
                 fleet = core.fleet
                 self._update(is_gone=fleet.away or not self._has_dashboard, has_said_so=fleet.away and not was_away)
                 was_away, current = fleet.away, Absence(self._left_at) if self._left_at else self._last
-                if current != fleet.absence and (fleet.checks or fleet.planned):
+                if current != fleet.absence and has_tasks(fleet):
                     core.update_fleet(absence=current)
-                if (self._left_at, self._last) != saved and (fleet.checks or fleet.planned or saved[0]):
+                if (self._left_at, self._last) != saved and (has_tasks(fleet) or saved[0]):
                     saved = self._left_at, self._last
                     with suppress(OSError):  # after a restart, the summary then starts later
                         fields = {"left_at": self._left_at, **self._last._asdict()}
