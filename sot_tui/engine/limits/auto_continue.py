@@ -14,6 +14,7 @@ from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueRecords
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.worker import RESET_MARGIN_SECS
+from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.roster import get_roster
@@ -37,6 +38,8 @@ class AutoContinuer:
     def __init__(self, core: EngineCore) -> None:
         self._core, self._clock, self._prompts = core, core.home.clock, core.get(PromptDispatcher)
         self._records, self._changed = core.get(ContinueRecords), asyncio.Event()
+        self._refused: set[str] = set()
+        """The agents whose "continue" could not be queued in the last round."""
 
     async def enable(self, agent_id: str) -> None:
         """Continue this agent after every limit and passing error. Raises UnreadableError if that cannot be saved."""
@@ -51,7 +54,9 @@ class AutoContinuer:
             return await self._queue_continue(agent, record._replace(retries=0))
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        rows = await self._core.get(TerminalServices).wait_for_rows()
+        terminals = self._core.get(TerminalServices)
+        await terminals.checked.wait()  # until then, an agent in one of them looks like one that runs elsewhere
+        rows = await terminals.wait_for_rows()
         await self._prompts.wait_until_running()
         stop_listening = self._core.subscribe_to_changes(self._changed.set)
         try:
@@ -62,37 +67,41 @@ class AutoContinuer:
                     await self._review_agents()
                 mark_healthy()
                 await asyncio.sleep(SCAN_SECS)
-                await self._changed.wait()
+                await (wait_for_event(self._changed, FIRST_RETRY_SECS) if self._refused else self._changed.wait())
         finally:
             stop_listening()
 
     async def _review_agents(self) -> None:
         is_rule = self._core.settings.config.get_bool("auto_continue")
+        reported, self._refused = self._refused, set()
         for agent in get_roster(self._core.fleet) if is_rule or not await self._records.is_empty() else ():
             if agent.accepts_prompts and ((record := await self._records.find(agent)) or is_rule):
-                await self._review(get_roster(self._core.fleet).refresh(agent), record or ContinueRecord())
+                problem = await self._review(get_roster(self._core.fleet).refresh(agent), record)
+                if problem and agent.id not in reported:
+                    name = labels.display_name(self._core.fleet, agent)
+                    self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{name} {problem}", good=False))
 
-    async def _review(self, agent: AgentView, record: ContinueRecord) -> None:
+    async def _review(self, agent: AgentView, stored: ContinueRecord | None) -> str:
+        """Queue "continue" if it is due. Return what keeps the agent from being continued, or ""."""
+        record = stored or ContinueRecord()
         now = self._clock.now()
         status = agent.status(now)
         # A turn can fail again so quickly that the state is never seen to change.
         changed_at = max(status.since or 0.0, agent.evidence.session.turn_started)
         is_unreachable = agent.stuck_queue and agent.queue.due_prompts
         if agent.queue.continuation or is_unreachable or changed_at <= record.handled_at:
-            return
+            return ""
         if status.state is State.DONE or agent.evidence.session.finished > record.handled_at:
-            if record.handled_at:
+            if stored and (stored.handled_at or stored.retries or not stored.always):
                 await self._records.save(agent, ContinueRecord(always=True) if record.always else None)
         elif status.is_temporary_stop and now < max(changed_at, status.until) + RECENT_SECS:
-            if record.retries < MAX_RETRIES or status.until > now:
-                outcome = await self._queue_continue(agent, record)
-                problem = "" if outcome.good else f"is not continued: {outcome.reason}"
-            else:
+            if record.retries >= MAX_RETRIES and status.until <= now:
                 await self._records.save(agent, record._replace(handled_at=now))
-                problem = f"still fails after {MAX_RETRIES} retries"
-            if problem:
-                name = labels.display_name(self._core.fleet, agent)
-                self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{name} {problem}", good=False))
+                return f"still fails after {MAX_RETRIES} retries"
+            if not (outcome := await self._queue_continue(agent, record)).good:
+                self._refused.add(agent.id)
+                return f"is not continued: {outcome.reason}"
+        return ""
 
     async def _queue_continue(self, agent: AgentView, record: ContinueRecord) -> SendPromptResult:
         now, session = self._clock.now(), agent.evidence.session.id
@@ -103,7 +112,11 @@ class AutoContinuer:
             delay = FIRST_RETRY_SECS * 2**record.retries
             continuation = Continuation(now + delay, session, record.retries + 1, MAX_RETRIES)
         outcome = await self._prompts.send_continue(agent.id, continuation)
-        await self._records.save(agent, record._replace(retries=continuation.retry, handled_at=now))
+        if outcome.good:
+            # While an earlier "continue" is being sent, no other is queued. That one may have led to this stop.
+            if (await self._prompts.wait_until_running()).has_accepted(outcome.id):
+                record = record._replace(retries=continuation.retry, handled_at=now)
+            await self._records.save(agent, record)
         return outcome
 
 

@@ -56,6 +56,12 @@ class ContinueRecords:
         key = (agent and agent.queue_key) or agent_id
         await self._save(key, (await self._load()).get(key, ContinueRecord())._replace(always=True))
 
+    async def reopen_stop(self, agent: AgentView) -> None:
+        """Have an agent's last stop dealt with again, if it turns out to be still stopped. This takes the lock."""
+        async with self.lock:
+            if record := await self.find(agent):
+                await self.save(agent, record._replace(handled_at=0.0))
+
     async def forget_removed_agents(self, rows: RowManager) -> None:
         for key, record in (await self._load()).items():
             if row_id := parse_terminal_id(key):

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
+from sot_tui.engine.prompts.continue_records import ContinueRecords
 from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
 from sot_tui.engine.prompts.queues import hold_after_interrupt
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
@@ -95,9 +98,10 @@ class PromptQueueWorker:
         self._was_working, self._is_working = self._is_working, self.readiness.busy
         agent = get_roster(self._core.fleet).refresh(agent)
         self._wait_for_turn_end(agent, queue)
+        lapsed = [queued for queued in queue.prompts if await self._let_lapse(agent, queued)]
 
         def follow_agent(queue: StoredPromptQueue) -> StoredPromptQueue:
-            current = tuple(queued for queued in queue.prompts if not _has_lapsed(agent, queued, self._clock.now()))
+            current = tuple(queued for queued in queue.prompts if queued not in lapsed)
             queue = self._pause_queue_if_turn_cut_short(queue._replace(prompts=current), prompt_route.route_id)
             return self._hold_queue_if_overtaken(queue)
 
@@ -114,6 +118,23 @@ class PromptQueueWorker:
         if prompt.id != prompt_id or self.readiness.busy or (queue.paused and not prompt.skips_pause):
             return True
         return bool(agent and _explain_delay(agent, prompt, self._clock.now()))
+
+    async def _let_lapse(self, agent: AgentView, prompt: StoredPrompt) -> bool:
+        """Return whether a prompt is to be dropped, as a "continue" for an agent that has gone on without it."""
+        if prompt.continuation is None or prompt.attempt:
+            return False
+        status, session = agent.status(self._clock.now()), agent.session
+        if session and prompt.continuation.session not in {"", session.id}:
+            return True
+        if session and session.transcript:
+            return max(session.turn_started, session.finished) > prompt.queued_at
+        is_restarting = agent.row is not None and agent.row.started > prompt.queued_at and status.is_starting
+        if is_restarting or status.state not in {State.WORKING, State.DONE} or (status.since or 0) <= prompt.queued_at:
+            return False
+        # Without a log this is a guess: Claude Code also reports work while it opens a limit's dialog.
+        with suppress(UnreadableError):  # it must not stop the other prompts
+            await self._core.get(ContinueRecords).reopen_stop(agent)
+        return True
 
     def _wait_for_turn_end(self, agent: AgentView, queue: StoredPromptQueue) -> None:
         """Hold the next prompt until the turn's end is reported, because its outcome may pause the queue.
@@ -308,19 +329,6 @@ def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:
         return f"it continues at {format_local_time(continuation.at, now)}"
     # Its log, which tells whether it has continued, can be behind its plugin or server.
     return "it is working" if continuation and status.state is State.WORKING else ""
-
-
-def _has_lapsed(agent: AgentView, prompt: StoredPrompt, now: float) -> bool:
-    """Return whether a prompt is a "continue" for an agent that has gone on without it."""
-    if prompt.continuation is None or prompt.attempt:
-        return False
-    status, session = agent.status(now), agent.session
-    if session and prompt.continuation.session not in {"", session.id}:
-        return True
-    if session and session.transcript:
-        return max(session.turn_started, session.finished) > prompt.queued_at
-    is_restarting = agent.row is not None and agent.row.started > prompt.queued_at and status.is_starting
-    return status.state in {State.WORKING, State.DONE} and not is_restarting and (status.since or 0) > prompt.queued_at
 
 
 def _hold_after_agent_ended(queue: StoredPromptQueue) -> StoredPromptQueue:
