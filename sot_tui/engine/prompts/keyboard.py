@@ -17,6 +17,7 @@ from sot_tui.agents.prompting.attachments import ExpandedPrompt
 from sot_tui.agents.prompting.syntax import escape_quoted_paths
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.rows import keys
@@ -106,8 +107,7 @@ class TypingRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Paste the text into the empty input box, and press Enter."""
-        text = prompt.text if prompt.attach else escape_quoted_paths(prompt.text)
-        return await type_prompt(self.rows, self.row, self.agent, text)
+        return await type_prompt(self.rows, self.row, self.agent, _choose_text(prompt))
 
     async def deliver_with_images(self, _prompt_id: str, prompt: ExpandedPrompt) -> DeliveryResult:
         return await type_prompt(self.rows, self.row, self.agent, prompt)
@@ -144,6 +144,37 @@ async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str | Exp
         return DeliveryResult(DeliveryStatus.FAILED, str(error))
     except _TypingAborted as stopped:
         return stopped.delivery
+    return DeliveryResult(DeliveryStatus.DELIVERED)
+
+
+def _choose_text(prompt: StoredPrompt) -> str:
+    return prompt.text if prompt.attach else escape_quoted_paths(prompt.text)
+
+
+def is_logged_as(prompt: StoredPrompt, logged: str) -> bool:
+    return pastes.sanitize_prompt(_choose_text(prompt)).split() == logged.split()
+
+
+async def finish_typing(
+    rows: RowManager, row_id: str, agent: str, prompt: StoredPrompt, age: float
+) -> DeliveryResult | None:
+    """Take over an attempt from `age` seconds ago that began no turn. Return None if the input box proves nothing."""
+    snapshot, text = await rows.read_screen(row_id), _choose_text(prompt)
+    if isinstance(snapshot, TerminalRequestRefused) or snapshot.lag or snapshot.queued:
+        return None
+    style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
+    has_user_typed = snapshot.person_s is not None and snapshot.person_s < age + USER_TYPING_SECS
+    if style is None or has_user_typed or text.startswith("/"):  # a slash command can run without a turn
+        return None
+    obstacle = _find_reason_not_to_type(snapshot, agent)
+    if not obstacle:
+        return DeliveryResult(DeliveryStatus.NOT_NOW)
+    if obstacle != input_box.DRAFT or prompt.attach:
+        return None
+    try:
+        await _TypingAttempt(rows, row_id, agent, style, ExpandedPrompt((text,))).submit_earlier_paste(snapshot)
+    except (pastes.UntypablePrompt, _TypingAborted):
+        return None
     return DeliveryResult(DeliveryStatus.DELIVERED)
 
 
@@ -247,6 +278,7 @@ class _TypingAttempt:
 
     async def run(self) -> None:
         """Paste and submit the prompt, and return once the agent has accepted it."""
+        notify_test_of_race_point("typing.begun")
         for index, (data, piece) in enumerate(self._group_pastes_into_writes()):
             at_once = data if len(data) <= QUEUE_LIMIT else b""
             if index:
@@ -257,12 +289,24 @@ class _TypingAttempt:
                 await self._send_paste_in_parts(piece.text)
             if piece.is_image:
                 await self._wait_for_image()
+        notify_test_of_race_point("typing.pasted")
         if self._text.startswith("/") and (client := self._rows.get_capsule_client(self._row_id)):
             _started.discard(client)
         if names := pastes.list_slash_command_name_and_alias(self._text, self._style):
             await self._submit_slash_command(names)
         else:
             await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
+        notify_test_of_race_point("typing.entered")
+        await self._wait_until_submitted()
+
+    async def submit_earlier_paste(self, snapshot: TerminalSnapshot) -> None:
+        """Press Enter if the prompt took a single write. Otherwise a placeholder could stand for only a part of it."""
+        (data, _), *rest = self._group_pastes_into_writes()
+        opens_menu = pastes.list_slash_command_name_and_alias(self._text, self._style)
+        if rest or len(data) > QUEUE_LIMIT or opens_menu or not self._input_box_has_prompt(snapshot):
+            raise _TypingAborted(DeliveryStatus.FAILED, _LEFT_IN_BOX)
+        self._inputs = snapshot.inputs
+        await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
         await self._wait_until_submitted()
 
     def _group_pastes_into_writes(self) -> list[tuple[bytes, pastes.PastedPiece]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -9,15 +10,17 @@ from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
 from sot_tui.agents.prompting import syntax
-from sot_tui.agents.report import NO_REPORT
+from sot_tui.agents.report import NO_REPORT, REPORT
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.prompts import plugin_route, server_route
+from sot_tui.engine.prompts import keyboard, plugin_route, server_route
 from sot_tui.engine.prompts.attaching import Addressee, open_attachment_store
 from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingRoute
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
+from sot_tui.engine.terminals.conversation_excerpts import read_prompts_since
 from sot_tui.fleet.agent_keys import PLUGIN, SERVER
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 
 if TYPE_CHECKING:
@@ -37,6 +40,8 @@ CONNECT_SECS = 4.0
 """How long to wait for a plugin or server to connect, after the engine or the agent starts, or its state changes."""
 RECOVER_SECS = 30.0
 """How long to wait for an interrupted delivery's route to reconnect, before its result counts as unknown."""
+LOG_SECS = 5.0
+"""How long an agent is given to report and log a prompt that was being typed when the engine was killed."""
 SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
 """How long an agent may still appear idle after a delivery, by the prefix of `PromptRoute.route_id`."""
 
@@ -165,19 +170,42 @@ class PromptRouter:
     ) -> DeliveryResult | None:
         """Return the result of a delivery that an earlier engine started, or None if it should be retried later."""
         session, result = agent.session, None
-        may_reconnect = (
+        may_learn_more = (
             prompt.attempt.startswith((plugin_route.ATTEMPT_PREFIX, server_route.ATTEMPT_PREFIX))
             and waited < RECOVER_SECS
         )
-        if prompt.attempt.startswith(server_route.ATTEMPT_PREFIX):
+        if typed := re.fullmatch(rf"{BY_KEYS}:(\d+\.\d+)", prompt.attempt):
+            may_learn_more = waited < LOG_SECS
+            result = await self._recover_typing(agent, prompt, float(typed[1]), has_settled=not may_learn_more)
+        elif prompt.attempt.startswith(server_route.ATTEMPT_PREFIX):
             thread = prompt.attempt.removeprefix(server_route.ATTEMPT_PREFIX)
             result = await server_route.ServerRoute(self._sessions, thread).recover_delivery_result(prompt)
         elif plugin := session and self._plugins.get_route_for_pid(session.pid):
-            result, may_reconnect = (
+            result, may_learn_more = (
                 await plugin.recover_delivery_result(prompt) if plugin.route_id == prompt.attempt else None,
                 False,
             )
-        return result or (None if may_reconnect else DeliveryResult(DeliveryStatus.UNKNOWN, "its delivery was cut off"))
+        return result or (
+            None if may_learn_more else DeliveryResult(DeliveryStatus.UNKNOWN, "its delivery was cut off")
+        )
+
+    async def _recover_typing(
+        self, agent: AgentView, prompt: StoredPrompt, began: float, *, has_settled: bool
+    ) -> DeliveryResult | None:
+        """Return what the conversation or the input box proves about a typed prompt, or None."""
+        try:
+            logged = await self._work(lambda: read_prompts_since(self._core, agent, began))
+        except OSError:
+            return None
+        if logged:
+            has_arrived = any(keyboard.is_logged_as(prompt, text) for text in logged)
+            return DeliveryResult(DeliveryStatus.DELIVERED) if has_arrived else None
+        row = get_roster(self._core.fleet).refresh(agent).row
+        if not has_settled or row is None or (logged is None and agent.session is None):  # a new session has no log
+            return None
+        if row.report.source != REPORT or max(row.started, row.report.since) >= began:
+            return None  # only the agent's own, unchanged report shows that no turn has run
+        return await keyboard.finish_typing(self._rows, row.id, agent.kind, prompt, self._core.home.clock.now() - began)
 
 
 def _is_exact_only_if_typed(prompt: StoredPrompt) -> bool:

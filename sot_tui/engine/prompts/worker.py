@@ -243,7 +243,9 @@ class PromptQueueWorker:
         return queue
 
     async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
-        begun = prompt._replace(attempt=prompt_route.route_id)
+        # A typed prompt carries no id, so only its time tells it from an earlier one with the same text.
+        is_typed = prompt_route.route_id == BY_KEYS
+        begun = prompt._replace(attempt=f"{BY_KEYS}:{self._clock.now():.3f}" if is_typed else prompt_route.route_id)
 
         def mark_delivery_started(queue: StoredPromptQueue) -> StoredPromptQueue:
             is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
@@ -285,7 +287,7 @@ class PromptQueueWorker:
 
         if status is not DeliveryStatus.NOT_NOW:
             self._left_in_box = (
-                prompt.id if prompt.attempt == BY_KEYS and status is not DeliveryStatus.DELIVERED else ""
+                prompt.id if prompt.attempt.startswith(BY_KEYS) and status is not DeliveryStatus.DELIVERED else ""
             )
         if handed_back:
             self.refusals[prompt.id] = delivery.reason or "the agent refused it"

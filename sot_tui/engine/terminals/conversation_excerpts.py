@@ -43,6 +43,21 @@ def read_agent_conversation(
     return excerpt
 
 
+def read_prompts_since(core: EngineCore, agent: AgentView, since: float) -> list[str] | None:
+    """Return the prompts logged in or after that second, or None if no log is known. Blocks, and raises OSError."""
+    kind, path, conversation = _find_transcript(core, agent)
+    if not (path and logs.has_transcript_reader(kind)):
+        return None
+    log, position = logs.open_transcript(kind, path, conversation), None
+    prompts: list[str] = []
+    while True:
+        page = log.read_page_before(position)
+        prompts += (entry.text for entry in page.entries if entry.kind == PROMPT and entry.at >= int(since))
+        if not page.has_more or any(entry.at < int(since) for entry in page.entries):
+            return prompts
+        position = page.start
+
+
 def _find_transcript(core: EngineCore, agent: AgentView) -> tuple[str, str, str]:
     session, row = agent.session, agent.row
     if session and session.transcript:
