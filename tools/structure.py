@@ -43,7 +43,13 @@ TURN_DETECTORS = {
 """Each sign is a rule of that place's own for when a turn has ended or a need has settled."""
 JOB_FILES = r"engine/(jobs/|merges/|pulls/(?!polling)|(maintenance/)?on_change)"
 """Each of these files that starts tasks of its own is a job runner."""
-PROMPT_CARRIERS = r"\b(SendPrompt|StoredPrompt|QueuedPrompt|DeliveryResult|PromptSender|send_prompt\w*)\b"
+PROMPT_HANDLERS = r"\b(SendPrompt|StoredPrompt(Queue)?|QueuedPrompt|DeliveryResult)\b|'send_prompt'(?!:)"
+"""A file handles a prompt if it builds or reads the command, a queued prompt or the result of a delivery."""
+PROMPT_CALLERS = (
+    r"\b(PromptSender|send_(prompt\w*|continue|first_task|to_agent)|start_sending_draft|put_task_first)\b"
+    r"|\bprompts\.send\(|\bqueue_(first|task_as)_prompt\b"
+)
+"""Any other file with one of these only gives a sender an agent and a text, or has the command as a key in a table."""
 
 
 def read_code(path: Path) -> str:
@@ -76,6 +82,7 @@ def measure(checkout: Path) -> dict[str, list[str]]:
         if not importer.startswith("sot_tui.agents.")
     }
     other_keys = "|".join(sign for name, sign in KEY_FORMS.items() if name != "id")
+    handlers = find_files(PROMPT_HANDLERS)
     return {
         "look-ups that join an agent again": [name for name, text in code.items() for _ in re.findall(LOOKUP, text)],
         "forms of key outside the edges": find_signs(KEY_FORMS, KEY_EDGES),
@@ -91,7 +98,10 @@ def measure(checkout: Path) -> dict[str, list[str]]:
             if graph.find_upstream_modules(module) & graph.find_downstream_modules(module)
         ),
         "files outside agents/ that import Claude Code's or Codex's modules": sorted(importers),
-        "files that carry a prompt": find_files(PROMPT_CARRIERS),
+        "files that handle a prompt on its way": handlers,
+        "further files that only ask for a prompt, or name its command": [
+            name for name in find_files(PROMPT_CALLERS) if name not in handlers
+        ],
     }
 
 

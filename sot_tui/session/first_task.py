@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.session import identity, routes, rows
+from sot_tui.wire.prompts import send_prompt
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -16,7 +19,8 @@ _POLL_SECS = 0.2
 
 def queue_task_as_prompt(daemon: rows.DaemonRequestSettings, row: str, task: str) -> None:
     """Queue the task as the user's first prompt; raises SotError. Repeating this does not queue it twice."""
-    failure = rows.queue_first_prompt(daemon, row, task, f"first-task-{row}"[-64:])
+    run_command = partial(rows.run_engine_command, daemon)
+    failure = send_prompt(run_command, f"row:{row}", task, id=f"first-task-{row}"[-64:], first_task=True)
     if failure:
         raise SotError(f"{failure.reason}{' (it may be queued all the same)' if failure.outcome_unknown else ''}")
 

@@ -196,12 +196,9 @@ def type_line_into_terminal(
     )
 
 
-def queue_first_prompt(
-    daemon: DaemonRequestSettings, row: str, text: str, prompt_id: str
-) -> TerminalRequestFailure | None:
-    """Queue the user's first task for a new agent. Returns None on success, or the failure."""
-    fields = {"to": f"row:{row}", "text": text, "id": prompt_id, "first_task": True}
-    request = {"command": "send_prompt", "fields": fields}
+def run_engine_command(daemon: DaemonRequestSettings, name: str, /, **fields: object) -> TerminalRequestFailure | None:
+    """Run one of a dashboard's commands. Returns None on success, or the failure."""
+    request = {"command": name, "fields": fields}
     response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
     if isinstance(response, TerminalRequestFailure):
         return response

@@ -17,6 +17,7 @@ from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
 from sot_tui.verbs.shared.prompt_file import read_prompt_file
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+from sot_tui.wire.prompts import send_prompt
 
 if TYPE_CHECKING:
     from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
@@ -99,14 +100,12 @@ def _send_prompt(
     path = args.values_by_option_name.get("--file")
     text = attaching.append_attachments(read_prompt_file(path) if path else " ".join(args.positionals[1:]), args)
     text = text.encode("utf-8", "replace").decode()
-    fields: dict[str, object] = {"attach": True} if attaching.upload_attachments(engine, text, to=to) else {}
-    if when.kind:
-        fields["when"] = when._asdict()
+    attach = attaching.upload_attachments(engine, text, to=to)
     if args.has_option("--interrupt"):
         stopped = engine.run_command("interrupt_turn", to=to)
         if not args.has_option("--json"):
             print_result(sanitize_line(stopped["sentence"]))
-    outcome = engine.run_command("send_prompt", to=to, text=text, **fields)
+    outcome = send_prompt(engine.run_command, to, text, attach=attach, when=when.kind and when._asdict())
     sentence = outcome["sentence"] + (f", to be sent {format_condition(when, time.time())}" if when.kind else "")
     if args.has_option("--json"):
         print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": sentence})

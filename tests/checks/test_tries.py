@@ -70,7 +70,7 @@ def test_killed_service_repeats_no_try_and_the_user_can_stop_the_rest(shop, mach
     second = "until [ -e ~/go ]; do sleep 0.05; done; echo two >broken"
     agent = start_task(shop, machine, 5, "echo one >broken", second)
     until(lambda: heard()[1:])
-    wait_for_check(agent, "after_turn", attempt=2)  # a kill while it is typed leaves its delivery unknown
+    wait_for_check(agent, "after_turn", attempt=2)  # this agent has no log to prove a delivery that a kill cuts off
     restart_after_kill(machine)
     wait_for_check(agent, "after_turn", attempt=2)
     until(lambda: machine.run_engine_command("stop_tries", agent=agent)["good"])

@@ -7,8 +7,8 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import CommandOutcome, SendPrompt
-from sot_tui.screens.prompts.sending import remove_delivered_recipient_from_draft
+from sot_tui.engine.client import CommandOutcome
+from sot_tui.screens.prompts.sending import update_drafts_after_late_success
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -130,14 +130,9 @@ class MachineConnections:
         client.start()
 
     def _show_interrupted_command_result(self, state: WindowState, notice: LateCommandResultNotice) -> None:
-        """Show the result of a command that was interrupted by a lost connection.
-
-        If the command was a prompt and it reached the agent, its draft is removed.
-        """
+        """Show the result of a command that was interrupted by a lost connection."""
         state.show_command_result(CommandOutcome(notice.good, notice.text))
-        if notice.ran and notice.good and isinstance(notice.command, SendPrompt):
-            task = asyncio.create_task(
-                remove_delivered_recipient_from_draft(state.drafts, state.machine, notice.command.id)
-            )
+        if notice.ran and notice.good:
+            task = asyncio.create_task(update_drafts_after_late_success(state.drafts, state.machine, notice.command))
             self._draft_tasks.add(task)
             task.add_done_callback(self._draft_tasks.discard)

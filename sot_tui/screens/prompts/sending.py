@@ -95,17 +95,19 @@ def start_sending_draft(window_state: WindowState, draft: Draft) -> asyncio.Task
     return task
 
 
-async def remove_delivered_recipient_from_draft(drafts: DraftStore, machine: str, prompt_id: str) -> None:
+async def update_drafts_after_late_success(drafts: DraftStore, machine: str, command: object) -> None:
     """Update an unsent draft after learning that its prompt did reach an agent, although sending seemed to fail.
 
     That agent is removed from the draft's recipients. The draft is deleted if none are left.
     """
+    if not isinstance(command, SendPrompt):
+        return
     for draft in drafts.list_unsent():
         arrived = {
             key
             for key in draft.recipients
             if split_machine_and_key(key)[0] == machine
-            and _hash_prompt_into_id(draft.id_shared_across_dashboards, key, draft.text) == prompt_id
+            and _hash_prompt_into_id(draft.id_shared_across_dashboards, key, draft.text) == command.id
         }
         if arrived and draft.close_box:
             draft.close_box()

@@ -28,6 +28,7 @@ from sot_tui.verbs.shared.project_advice import print_missing_settings
 from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
+from sot_tui.wire.prompts import send_prompt
 from sot_tui.work import checkout, git
 from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
@@ -371,7 +372,7 @@ def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:
     engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint or user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
         return False
-    print_result(sanitize_line(engine.run_command("send_prompt", to=handle, text=task)["sentence"]))
+    print_result(sanitize_line(send_prompt(engine.run_command, handle, task)["sentence"]))
     return True
 
 
