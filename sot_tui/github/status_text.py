@@ -74,6 +74,13 @@ def format_pull_request_badge(status: PullRequestStatus) -> str:
     return f"#{pull.number}{'?' if status.error else symbol * status.is_for_checked_out_commit}"
 
 
+def has_current_failed_checks(status: PullRequestStatus) -> bool:
+    """Return whether an open pull request's checks are known to fail on the commit that is checked out."""
+    if (pull := status.pull) is None or pull.queued or not pull.is_open or status.error:
+        return False
+    return status.is_for_checked_out_commit and _summarize_checks(pull) == "failed"
+
+
 def serialize_pull_request_status(status: PullRequestStatus) -> dict[str, object] | None:
     """Return a folder's pull request in the format of docs/reference/json.md, or None if it has none."""
     if (pull := status.pull) is None:

@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from sot_tui.github.values import PullRequestStatus
     from sot_tui.work.changes import GitSnapshot
 
+ALL_COMMITTED = "all committed"
+
 
 def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str]:
     """Format the numbers of lines added and removed, such as `+3` and `−2`. Zero gives an empty string."""
@@ -38,7 +40,7 @@ def describe_branch_status(status: GitStatus) -> list[str]:
         return [f"merged into {status.base}", *phrases]
     if count := status.earlier_files:
         phrases.append(f"{count:,} file{'s' * (count > 1)} changed before it started")
-    return phrases if status.clean is None else [*phrases, "all committed" if status.clean else "not committed"]
+    return phrases if status.clean is None else [*phrases, ALL_COMMITTED if status.clean else "not committed"]
 
 
 def describe_conflict(conflict: PredictedConflict) -> str:

@@ -82,9 +82,8 @@ def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list
     if line.state is State.SHELL or describe_pull_request_updates(line.agent, line.state):
         return counts  # the summary names the pull request already
     badge = pull_request_text.format_pull_request_badge(line.agent.pull_request)
-    return (
-        [StyledTextSpan(f" {show.sanitize(badge)}", "removed" if "✗" in badge else "dim"), *counts] if badge else counts
-    )
+    style = "removed" if pull_request_text.has_current_failed_checks(line.agent.pull_request) else "dim"
+    return [StyledTextSpan(f" {show.sanitize(badge)}", style), *counts] if badge else counts
 
 
 def describe_pull_request(line: AgentListEntry, now: float, *, detailed: bool = False) -> str:

@@ -26,7 +26,6 @@ _KEY_CELLS = 14
 _MAX_WIDTH, _FRAME_CELLS = 84, 6
 """The dialog's maximum width, as in the style sheet, and the part of it used by border, padding and scrollbar."""
 _MAX_LINES = 4
-_SHOW_ALL = "Show all keys."
 _BORDER = Spacing.all(1)
 _GROUPS = {
     KeyContext.AGENTS: {
@@ -127,10 +126,11 @@ class HelpScreen(Dialog[None]):
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
         text = self.get_cached_child("help-text", show.SanitizedTextWidget)
         x, y = event.screen_offset - text.content_region.offset
-        line = "".join(str(text.content).split("\n")[y : y + 1])
+        lines = str(text.content).split("\n")
+        line = "".join(lines[y : y + 1])
         if not self.query_one("#help", VerticalScroll).region.shrink(_BORDER).contains_point(event.screen_offset):
             self.dismiss()
-        elif line.endswith(_SHOW_ALL):
+        elif self._is_brief and y == len(lines) - 1:  # the last entry shows all keys
             self.action_next_view()
         elif x < _KEY_CELLS + 2 and line in self._click_actions:
             self.dismiss()
@@ -144,7 +144,7 @@ class HelpScreen(Dialog[None]):
         shown += [
             actions.find_action(KeyContext.EVERYWHERE, "command_palette"),
             actions.find_action(KeyContext.EVERYWHERE, "quit"),
-            actions.find_action(self.WHERE, "next_view")._replace(help=_SHOW_ALL),
+            actions.find_action(self.WHERE, "next_view")._replace(help="Show all keys."),
         ]
         heading = Content.styled(f"Keys {self._below.value}", "b")
         return Content("\n").join([heading, *map(self._format_action_entry, shown)])

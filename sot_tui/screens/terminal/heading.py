@@ -12,6 +12,8 @@ from sot_tui.fleet.labels import SEPARATOR
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
+from sot_tui.screens.changes.status_text import find_git_status
+from sot_tui.work.summary import ALL_COMMITTED
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -62,8 +64,9 @@ def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[
         address,
     ]
     name = line.name.partition("@")[0].rpartition("/")[2]
+    checkout = find_git_status(fleet, line)
     repeats = [
-        "all committed" if "no changes" in git else "",
+        ALL_COMMITTED if checkout and checkout.totals and not checkout.totals.files else "",
         address if name in address else "",
         folder if folder.endswith(name) else "",
         f"wt/{name}",
