@@ -163,7 +163,7 @@ class WakeService:
         """
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
-            handle = self._rows.get_mail_address(row)
+            handle = self._rows.addresses.get_mail_address(row)
             if handle and row.phase not in FINAL_PHASES:
                 claimed.setdefault(handle, []).append(row)
         for stale_handle in self._reasons.keys() - claimed.keys():
@@ -292,7 +292,7 @@ class WakeService:
             return facts
         typist = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
         while True:
-            snapshot = await self._rows.read_screen(row.id)
+            snapshot = await self._rows.screens.read_screen(row.id)
             if isinstance(snapshot, TerminalRequestRefused):
                 return self._finish_wake_attempt(handle, typist, snapshot.sentence)
             if prompt.read_claude_input_box_state(snapshot.screen).vim:
@@ -330,7 +330,7 @@ class WakeService:
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
         previous = self._last_wakes.get(handle)
         self._last_wakes[handle] = LastWakeRecord(span.last, self._monotonic_now(), enter_pending=True)
-        error = await self._rows.type_if_screen_unchanged(row.id, WAKE_LINE.encode(), snapshot)
+        error = await self._rows.screens.type_if_screen_unchanged(row.id, WAKE_LINE.encode(), snapshot)
         if error:
             typist.roll_back_unperformed_step()
             if session:
@@ -346,7 +346,7 @@ class WakeService:
     async def _press_enter(
         self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
     ) -> None:
-        error = await self._rows.type_if_screen_unchanged(row.id, b"\r", snapshot)
+        error = await self._rows.screens.type_if_screen_unchanged(row.id, b"\r", snapshot)
         if error:
             typist.roll_back_unperformed_step()
             return

@@ -37,6 +37,9 @@ class FakeRowSupervisor:
     """If present, every change is refused with this value."""
     listeners: list[Callable[[str, Row], None]] = field(default_factory=list)
 
+    def __post_init__(self) -> None:
+        self.addresses = self.screens = self
+
     def add(self, slug: str, **fields: object) -> Row:
         row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=TerminalPhase.READY)
         row = replace(row, **fields)  # type: ignore[arg-type]  # the keys are fields of Row

@@ -125,7 +125,7 @@ class RegistryHeartbeatSender:
                 if not target.row
             )
             handles = (
-                *await rows.read_running_agent_addresses(),
+                *await rows.addresses.read_running_agent_addresses(),
                 *outside,
                 *liveness.find_agents_awaiting_user_answer(self._core.fleet),
             )

@@ -157,7 +157,7 @@ class HandOverService:
     async def _start(self, hand_over: HandOver) -> HandOver:
         rows, (row, _) = self._terminals.require_rows(), self._find(hand_over.row)
         if row.run == hand_over.run or row.agent != hand_over.successor.agent:
-            changes = {**hand_over.successor._asdict(), "agent_name": rows.get_mail_address(row)}
+            changes = {**hand_over.successor._asdict(), "agent_name": rows.addresses.get_mail_address(row)}
             if refused := await rows.replace_agent(row.id, changes, self._callers.get(row.id, 0), resumes=False):
                 return self._give_up(hand_over, self._find(row.id)[0].activation_error or refused.sentence)
         return hand_over._replace(step=PROMPTING)

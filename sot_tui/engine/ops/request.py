@@ -21,7 +21,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.filer import InboxDeliverer
     from sot_tui.engine.ops.admission import ClientHello
     from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
-    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+    from sot_tui.engine.rows.row_handles import RowAddresses
+    from sot_tui.engine.rows.row_screens import RowScreens
     from sot_tui.fleet.values import Fleet
     from sot_tui.wire.links import LinkStatus
 
@@ -49,20 +50,11 @@ def build_terminal_refusal_reply(error: TerminalRequestRefused) -> OpReply:
     return build_error_reply(error.code, error.sentence, **dict(error.extra))
 
 
-class TypedInputResult(Protocol):
-    """The result of typing bytes into an agent's terminal."""
-
-    @property
-    def count(self) -> int:
-        """Return how many bytes were typed."""
-
-    @property
-    def enter(self) -> str:
-        """Return whether Enter was sent: `sent`, `not_sent` or `unknown`."""
-
-
 class RowOperations(Protocol):
     """The operations on agent terminals (rows) that control socket request handlers can use."""
+
+    addresses: RowAddresses
+    screens: RowScreens
 
     @property
     def has_finished_startup_checks(self) -> bool:
@@ -73,12 +65,6 @@ class RowOperations(Protocol):
 
     def find_terminal(self, key: str) -> Row | None:
         """Return the agent terminal (row) with this id or short name (slug)."""
-
-    def get_mail_address(self, row: Row) -> str:
-        """Return the address (handle) of an agent terminal (docs/reference/socket.md)."""
-
-    def find_row_id_by_handle(self, handle: str) -> str:
-        """Return the id of the agent terminal that has this address (handle), or "" if none does."""
 
     async def create_terminal(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
         """Create a terminal (row) and start an agent in it."""
@@ -94,12 +80,6 @@ class RowOperations(Protocol):
 
     async def restart_agent(self, key: str) -> Row | TerminalRequestRefused:
         """Restart the agent in a terminal (row)."""
-
-    async def type_input(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | TerminalRequestRefused:
-        """Type bytes into an agent's terminal and, with `enter`, press Enter once the screen stops changing."""
-
-    async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
-        """Return a snapshot of an agent's terminal screen."""
 
     def subscribe_to_changes(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
         """Call `changed(action, terminal)` after each change to an agent terminal. Return an unsubscribe function.

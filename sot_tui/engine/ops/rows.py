@@ -52,7 +52,7 @@ async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpR
     if row:
         if denied := await refuse_impersonation(context, request, handle):
             return denied
-        previous_holder = context.rows.find_terminal(context.rows.find_row_id_by_handle(handle))
+        previous_holder = context.rows.find_terminal(context.rows.addresses.find_row_id_by_handle(handle))
         error = await context.rows.assign_mail_address(row, handle)
         if error is None and previous_holder and previous_holder.id != row:
             _log_action_on_agent(
@@ -69,7 +69,7 @@ async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpR
         return build_terminal_refusal_reply(error) if error is not None else OpReply({"ok": True})
     if not names.is_file_safe_handle(handle):
         return build_error_reply("bad_handle", f'invalid handle: "{handle}"')
-    holder = context.rows.find_row_id_by_handle(handle)
+    holder = context.rows.addresses.find_row_id_by_handle(handle)
     if not holder:
         return OpReply({"ok": True})
     return build_error_reply("held_by_row", f"@{handle} is held by a row", held_by_row=holder, row=holder)
@@ -206,7 +206,7 @@ class TerminalTypingHandler:
             await _wait_for_terminal_start(context, row.id)
         fleet_row = context.client.fleet.rows.get(row.id)
         if fleet_row and by_session:  # the fleet learns of a dialog a moment after it is drawn
-            snapshot = await context.rows.read_screen(row.id)
+            snapshot = await context.rows.screens.read_screen(row.id)
             if not isinstance(snapshot, TerminalRequestRefused) and dialog.detect_dialog(snapshot.screen):
                 fleet_row = fleet_row._replace(screen=fleet_row.screen._replace(state=BLOCKED))
         # In an agent's terminal a key answers a dialog or becomes a prompt.
@@ -220,7 +220,7 @@ class TerminalTypingHandler:
                 f"typing into '{row.slug}'", identify_command_sender(request.peer), str(denied.payload["error"])
             )
             return denied
-        result = await context.rows.type_input(row.id, data, enter=request.get_bool("enter"))
+        result = await context.rows.screens.type_input(row.id, data, enter=request.get_bool("enter"))
         if isinstance(result, TerminalRequestRefused):
             return build_terminal_refusal_reply(result)
         return OpReply({"ok": True, "runtime": "capsule", "bytes": result.count, "enter": result.enter})
@@ -228,7 +228,7 @@ class TerminalTypingHandler:
 
 async def read_row_screen(context: OpContext, request: OpRequest) -> OpReply:
     """Return the text and cursor position of an agent terminal (docs/reference/socket.md)."""
-    snapshot = await context.rows.read_screen(request.get_string("workspace_id"))
+    snapshot = await context.rows.screens.read_screen(request.get_string("workspace_id"))
     if isinstance(snapshot, TerminalRequestRefused):
         return build_terminal_refusal_reply(snapshot)
     terminal = snapshot.screen
@@ -295,7 +295,7 @@ def _build_unknown_terminal_reply(key: str) -> OpReply:
 
 
 def _serialize_terminal(context: OpContext, row: Row, parsed_registry: Registry | None) -> dict[str, object]:
-    handle = context.rows.get_mail_address(row)
+    handle = context.rows.addresses.get_mail_address(row)
     entry = (parsed_registry.entry(handle) if parsed_registry is not None and handle else None) or {}
     if not registry.entry_belongs_to_host(entry, context.host):
         entry = {}

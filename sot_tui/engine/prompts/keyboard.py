@@ -92,7 +92,7 @@ class TypingRoute:
         obstacle = await explain_why_prompt_must_wait(self.rows, self.row, self.agent)
         if self.plugin:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle, needs_typing=False)
-        snapshot = await self.rows.read_screen(self.row)
+        snapshot = await self.rows.screens.read_screen(self.row)
         stop = (
             ""
             if isinstance(snapshot, TerminalRequestRefused)
@@ -127,7 +127,7 @@ async def explain_why_prompt_must_wait(rows: RowManager, row_id: str, agent: str
     The result is also "" if the agent's kind of input box is unknown, as waiting would not help. `type_prompt` then
     fails.
     """
-    snapshot = await rows.read_screen(row_id)
+    snapshot = await rows.screens.read_screen(row_id)
     if isinstance(snapshot, TerminalRequestRefused):
         return NOT_RUNNING
     obstacle = _find_reason_not_to_type(snapshot, agent)
@@ -159,7 +159,7 @@ async def finish_typing(
     rows: RowManager, row_id: str, agent: str, prompt: StoredPrompt, age: float
 ) -> DeliveryResult | None:
     """Take over an attempt from `age` seconds ago that began no turn. Return None if the input box proves nothing."""
-    snapshot, text = await rows.read_screen(row_id), _choose_text(prompt)
+    snapshot, text = await rows.screens.read_screen(row_id), _choose_text(prompt)
     if isinstance(snapshot, TerminalRequestRefused) or snapshot.lag or snapshot.queued:
         return None
     style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
@@ -186,7 +186,7 @@ async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
         if shown_dialog is None or shown_dialog.kind is not dialog.DialogKind.LIMIT:
             return
         if not pressed and not _is_user_typing(snapshot):
-            pressed = await rows.type_if_screen_unchanged(row_id, _ESC, snapshot) in {"", None}
+            pressed = await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot) in {"", None}
 
 
 async def press_escape(rows: RowManager, row_id: str) -> bool:
@@ -195,7 +195,7 @@ async def press_escape(rows: RowManager, row_id: str) -> bool:
     async for snapshot in _poll_screen_snapshots(rows, row_id, MENU_SECS / 2, MENU_SECS):
         if pressed and not any(_ASKS_FOR_SECOND_ESC in line for line in read_screen_lines(snapshot.screen)):
             continue
-        if not await rows.type_if_screen_unchanged(row_id, _ESC, snapshot):
+        if not await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot):
             if pressed:
                 break
             pressed = True
@@ -254,7 +254,7 @@ async def _poll_screen_snapshots(
     now = asyncio.get_running_loop().time
     began = changed = now()
     last = None
-    while not isinstance(snapshot := await rows.read_screen(row_id), TerminalRequestRefused):
+    while not isinstance(snapshot := await rows.screens.read_screen(row_id), TerminalRequestRefused):
         if last != (snapshot.screen.revision, snapshot.queued):
             last, changed = (snapshot.screen.revision, snapshot.queued), now()
         if not (snapshot.lag or snapshot.synchronizing or snapshot.queued):
@@ -344,7 +344,7 @@ class _TypingAttempt:
                 continue
             _started.add(client)
             self._before, self._inputs = snapshot.screen, snapshot.inputs
-            refused = await self._rows.type_if_screen_unchanged(self._row_id, data, snapshot)
+            refused = await self._rows.screens.type_if_screen_unchanged(self._row_id, data, snapshot)
             if refused is None:
                 raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
             if not refused:
@@ -436,7 +436,7 @@ class _TypingAttempt:
             since = (since or now()) if condition(snapshot) else None
             if since is None or now() - since < SETTLE_SECS:
                 continue
-            refused = await self._rows.type_if_screen_unchanged(self._row_id, data, snapshot)
+            refused = await self._rows.screens.type_if_screen_unchanged(self._row_id, data, snapshot)
             if refused is None:
                 raise _TypingAborted(
                     DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED, "its terminal did not answer"
@@ -451,7 +451,7 @@ class _TypingAttempt:
                 return
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
                 return
-        if isinstance(await self._rows.read_screen(self._row_id), TerminalRequestRefused):
+        if isinstance(await self._rows.screens.read_screen(self._row_id), TerminalRequestRefused):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected
                 raise _TypingAborted(DeliveryStatus.UNKNOWN, "its terminal closed as the prompt was sent")
             return

@@ -160,3 +160,7 @@ class NewTerminalSpec:
     program: str = ""
     replaces_ended: bool = False
     """Whether to remove an existing row in that folder if its agent has ended."""
+
+
+def build_unknown_terminal_refusal(key: str) -> TerminalRequestRefused:
+    return TerminalRequestRefused("unknown_workspace", f"unknown workspace: {key}")

@@ -1,7 +1,7 @@
 """Reads and removes the mail addresses (handles) of this machine's agent terminals (rows).
 
-They are stored in the registry and in one file per agent (its identity file). Every function blocks on disk I/O, so
-`RowManager` calls them in a thread.
+They are stored in the registry and in one file per agent (its identity file). The functions block on disk I/O, so
+they are called in a thread.
 """
 
 from __future__ import annotations
@@ -14,13 +14,73 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.row import FINAL_PHASES, RUNNING_PHASES
 from sot_tui.session import identity
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.capsule_manager import ManagedTerminal
     from sot_tui.engine.rows.row import Row
+
+
+class RowAddresses:
+    """Decides which address each row has. `rows` is the row manager's live table, which is only read here."""
+
+    def __init__(
+        self,
+        home: CommHome,
+        engine_info: launch.EngineLocations,
+        rows: Mapping[str, ManagedTerminal],
+        blocking: ThreadRunner,
+    ) -> None:
+        self._home, self._engine_info, self._rows, self._blocking = home, engine_info, rows, blocking
+        self._self_file_handles: dict[str, str] = {}
+
+    def forget(self, row_id: str) -> None:
+        self._self_file_handles.pop(row_id, None)
+
+    def get_mail_address(self, row: Row) -> str:
+        """Return an agent's mail address (handle).
+
+        In order of preference: the address that the agent declared, the one in its identity file, or the one assigned
+        when its terminal was created.
+        """
+        if row.agent_handle:
+            return row.agent_handle
+        name = self._self_file_handles.get(row.id, "") or row.agent_name
+        others = (managed.row for managed in self._rows.values() if managed.row.id != row.id)
+        return "" if any(other.agent_handle == name for other in others) else name
+
+    def find_row_id_by_handle(self, handle: str) -> str:
+        """Return the id of the agent terminal that uses a mail address, or "" (docs/reference/socket.md).
+
+        A terminal that was loaded from disk but not polled yet counts too, because its agent may still be running.
+        """
+        for managed in self._rows.values():
+            if managed.row.phase not in FINAL_PHASES and handle and self.get_mail_address(managed.row) == handle:
+                return managed.row.id
+        return ""
+
+    async def read_running_agent_addresses(self) -> tuple[str, ...]:
+        """Return the mail addresses of the running agents, after rereading the files that store them.
+
+        See docs/reference/socket.md.
+        """
+        await self.reload()
+        running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNNING_PHASES]
+        return tuple(sorted({handle for row in running if (handle := self.get_mail_address(row))}))
+
+    async def reload(self) -> None:
+        """Reread the files that store the agents' mail addresses (identity files).
+
+        Agents that have declared an address are skipped, because a declared address overrides the file.
+        """
+        if ids := [row_id for row_id, managed in self._rows.items() if not managed.row.agent_handle]:
+            handles = await self._blocking(lambda: read_identity_file_addresses(self._home, self._engine_info, ids))
+            self._self_file_handles |= {row_id: handles.get(row_id, "") for row_id in ids if row_id in self._rows}
 
 
 def read_identity_file_addresses(

@@ -1,4 +1,4 @@
-"""Creates, finds, types into, resumes, stops and removes this machine's agent terminals (rows).
+"""Creates, finds, resumes, stops and removes this machine's agent terminals (rows).
 
 `capsule_manager` handles each row's process. Every change to a row is made under that row's lock. The registry lock is
 only taken inside a row's lock, never the other way round. See docs/reference/socket.md.
@@ -18,17 +18,18 @@ from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.rows import ResumeCommandLine
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, row_handles, start_checks
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, wait_for_stable_screen
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_manager import CapsuleManager, ManagedTerminal
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
-    RUNNING_PHASES,
     STARTUP_CONCURRENCY,
     NewTerminalSpec,
     Row,
     TerminalPhase,
     TerminalRequestRefused,
+    build_unknown_terminal_refusal,
 )
+from sot_tui.engine.rows.row_screens import RowScreens
 from sot_tui.engine.rows.store import TerminalRecordStore, resolve_duplicate_addresses
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event, wait_for_next_poll
 from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE
@@ -39,7 +40,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.capsule_client import CapsuleStatus
-    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 
 POLL_SECS = 2.0
 """Interval between polls of a row's capsule (docs/reference/socket.md)."""
@@ -49,15 +49,6 @@ HEALTHY_POLLS_PER_SEC = 2
 """The most polls of all healthy capsules together. They only find a capsule that hangs."""
 CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
 """Seconds before each successive restart of a crashed capsule (docs/reference/socket.md)."""
-
-
-@dataclass(frozen=True, slots=True)
-class TerminalInputResult:
-    """The result of typing into an agent's terminal: the number of bytes, and whether Enter was sent."""
-
-    count: int
-    enter: str
-    """`sent`, `not_sent` or `unknown` (docs/reference/socket.md)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +79,8 @@ class RowManager(CapsuleManager):
             home, environ, engine_info, blocking=blocking, starting=starting, log=log, crash_pauses=crash_pauses
         )
         self._store = TerminalRecordStore(home, environ, engine_info.host)
-        self._self_file_handles: dict[str, str] = {}
+        self.addresses = row_handles.RowAddresses(home, self.engine_info, self._rows, blocking)
+        self.screens = RowScreens(self._find_managed_terminal, home.clock)
         self._create_lock = asyncio.Lock()
         self._loaded = False
         self.on_seen: Callable[[str], None] = lambda _: None
@@ -110,7 +102,7 @@ class RowManager(CapsuleManager):
         )
         for row in resolve_duplicate_addresses(rows, registered):
             self._rows[row.id] = ManagedTerminal(row)
-        await self._reload_agent_address_files()
+        await self.addresses.reload()
         self._loaded = True
 
     async def start_monitoring(self) -> None:
@@ -167,37 +159,6 @@ class RowManager(CapsuleManager):
         managed = self._find_managed_terminal(key)
         return managed.client if managed else None
 
-    def get_mail_address(self, row: Row) -> str:
-        """Return an agent's mail address (handle).
-
-        In order of preference: the address that the agent declared, the one in its identity file, or the one assigned
-        when its terminal was created.
-        """
-        if row.agent_handle:
-            return row.agent_handle
-        name = self._self_file_handles.get(row.id, "") or row.agent_name
-        others = (managed.row for managed in self._rows.values() if managed.row.id != row.id)
-        return "" if any(other.agent_handle == name for other in others) else name
-
-    def find_row_id_by_handle(self, handle: str) -> str:
-        """Return the id of the agent terminal that uses a mail address, or "" (docs/reference/socket.md).
-
-        A terminal that was loaded from disk but not polled yet counts too, because its agent may still be running.
-        """
-        for managed in self._rows.values():
-            if managed.row.phase not in FINAL_PHASES and handle and self.get_mail_address(managed.row) == handle:
-                return managed.row.id
-        return ""
-
-    async def read_running_agent_addresses(self) -> tuple[str, ...]:
-        """Return the mail addresses of the running agents, after rereading the files that store them.
-
-        See docs/reference/socket.md.
-        """
-        await self._reload_agent_address_files()
-        running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNNING_PHASES]
-        return tuple(sorted({handle for row in running if (handle := self.get_mail_address(row))}))
-
     # -- creating and stopping -----------------------------------------------------------------------------------------
 
     async def create_terminal(
@@ -248,7 +209,7 @@ class RowManager(CapsuleManager):
     ) -> TerminalRemoved | TerminalRequestRefused:
         """Stop an agent, verify that it has exited, and remove its terminal (docs/reference/socket.md)."""
         if (managed := self._find_managed_terminal(key)) is None:
-            return _build_unknown_terminal_refusal(key)
+            return build_unknown_terminal_refusal(key)
         async with managed.lock:
             row = managed.row
             if row.id not in self._rows:  # removed while this call waited for the lock
@@ -276,7 +237,7 @@ class RowManager(CapsuleManager):
                     "persist_failed", f"the file of agent '{row.slug}' could not be removed: {error.strerror}"
                 )
             self._rows.pop(row.id, None)
-            self._self_file_handles.pop(row.id, None)
+            self.addresses.forget(row.id)
         if managed.monitor_task:
             managed.monitor_task.cancel()
         self._notify_listeners("destroyed", row)
@@ -286,7 +247,7 @@ class RowManager(CapsuleManager):
     async def stop_agent(self, key: str, reason: str, *, keeps_shells: bool = False) -> Row | TerminalRequestRefused:
         """Stop an agent but keep its terminal (row) in the list."""
         if (managed := self._find_managed_terminal(key)) is None:
-            return _build_unknown_terminal_refusal(key)
+            return build_unknown_terminal_refusal(key)
         async with managed.lock:
             stop_error = await self._stop_agent_and_verify_exit(managed, reason)
             if stop_error:
@@ -307,7 +268,7 @@ class RowManager(CapsuleManager):
     ) -> Row | TerminalRequestRefused:
         """Restart an agent in its previous conversation, with the environment of process `caller_pid`."""
         if (managed := self._find_managed_terminal(key)) is None:
-            return _build_unknown_terminal_refusal(key)
+            return build_unknown_terminal_refusal(key)
         async with managed.lock:
             phase = managed.row.phase
             if phase not in FINAL_PHASES and phase is not TerminalPhase.STOPPED:
@@ -328,10 +289,10 @@ class RowManager(CapsuleManager):
         """
         managed, refused = self._find_managed_terminal(key), None
         if managed is None:
-            return _build_unknown_terminal_refusal(key)
+            return build_unknown_terminal_refusal(key)
         async with managed.lock:
             if managed.row.id not in self._rows:
-                return _build_unknown_terminal_refusal(key)
+                return build_unknown_terminal_refusal(key)
             if stop_error := await self._stop_agent_and_verify_exit(managed, "moved to another account"):
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
@@ -352,10 +313,10 @@ class RowManager(CapsuleManager):
     ) -> TerminalRequestRefused | None:
         """Stop what runs in a terminal, save other launch settings, and start the agent that they name."""
         if (managed := self._find_managed_terminal(key)) is None:
-            return _build_unknown_terminal_refusal(key)
+            return build_unknown_terminal_refusal(key)
         async with managed.lock:
             if managed.row.id not in self._rows:
-                return _build_unknown_terminal_refusal(key)
+                return build_unknown_terminal_refusal(key)
             if stop_error := await self._stop_agent_and_verify_exit(managed, "handed over"):
                 return TerminalRequestRefused("capsule_end_not_reached", stop_error)
             try:
@@ -370,7 +331,7 @@ class RowManager(CapsuleManager):
     async def change_launch_settings(self, key: str, **changes: Any) -> TerminalRequestRefused | None:
         """Change and save the settings that an agent uses at its next start."""
         if (managed := self._find_managed_terminal(key)) is None:
-            return _build_unknown_terminal_refusal(key)
+            return build_unknown_terminal_refusal(key)
         async with managed.lock:
             try:
                 await self._save_terminal_changes(managed, **changes)
@@ -383,7 +344,7 @@ class RowManager(CapsuleManager):
     def build_resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
         """Return the command that would resume an agent, for display, or an error message."""
         if (managed := self._find_managed_terminal(key)) is None:
-            return ResumeCommandLine("", _build_unknown_terminal_refusal(key).sentence)
+            return ResumeCommandLine("", build_unknown_terminal_refusal(key).sentence)
         try:
             environ = environment_origin.resolve_agent_environment(self._home, self._environ, caller_pid)
             planned = launch.plan_launch(
@@ -416,7 +377,7 @@ class RowManager(CapsuleManager):
                     # The handle's previous row gets no notice (DEL-07); only its file is updated.
                     if other is not managed and other.row.agent_handle == handle:
                         await self._save_terminal_changes(other, agent_handle="")
-                        await self._reload_agent_address_files()
+                        await self.addresses.reload()
             except OSError as error:
                 return TerminalRequestRefused("persist_failed", error.strerror or "the terminal could not be saved")
         self._notify_listeners("agent_joined", managed.row)
@@ -429,7 +390,7 @@ class RowManager(CapsuleManager):
         """
         if (managed := self._find_managed_terminal(key)) is None:
             return ""
-        handle, host = self.get_mail_address(managed.row), self.engine_info.host
+        handle, host = self.addresses.get_mail_address(managed.row), self.engine_info.host
         if handle:
             await self._blocking(lambda: registry.clear_done_flag(self._home, handle, host))
         if managed.client is not None:
@@ -437,55 +398,6 @@ class RowManager(CapsuleManager):
                 await managed.client.mark_status_viewed()
         self.on_seen(managed.row.id)
         return managed.row.id
-
-    async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
-        """Type bytes into an agent's terminal. With `enter`, press Enter once the screen has stopped changing.
-
-        See docs/reference/socket.md.
-        """
-        if (managed := self._find_managed_terminal(key)) is None:
-            return _build_unknown_terminal_refusal(key)
-        if managed.row.phase is not TerminalPhase.READY or managed.client is None:
-            return _build_not_ready_refusal(managed.row)
-        client = managed.client
-        try:
-            if data and (refused := await client.send_raw_input(data)):
-                return TerminalRequestRefused("capsule_input_failed", refused)
-        except CapsuleUnreachable as error:
-            phase = (("phase", managed.row.phase.value), ("submitted", False))
-            return TerminalRequestRefused("capsule_input_unknown", error.message, phase)
-        if not enter:
-            return TerminalInputResult(len(data), "not_sent")
-        try:
-            await wait_for_stable_screen(client, self._home.clock)
-            refused = await client.send_raw_input(b"\r")
-        except CapsuleUnreachable:
-            return TerminalInputResult(len(data), "unknown")
-        return TerminalInputResult(len(data), "not_sent" if refused else "sent")
-
-    async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
-        if (managed := self._find_managed_terminal(key)) is None:
-            return _build_unknown_terminal_refusal(key)
-        if managed.client is None:
-            return _build_not_ready_refusal(managed.row)
-        try:
-            return await managed.client.fetch_screen_snapshot()
-        except CapsuleUnreachable as error:
-            return TerminalRequestRefused("capsule_screen_failed", error.message)
-
-    async def type_if_screen_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
-        """Type bytes into an agent's terminal only if its screen still matches a snapshot.
-
-        Returns "" on success, an error message on refusal, or None if the terminal host process did not respond and the
-        outcome is unknown.
-        """
-        managed = self._find_managed_terminal(key)
-        if managed is None or managed.row.phase is not TerminalPhase.READY or managed.client is None:
-            return "the row is not ready"
-        try:
-            return await managed.client.type_if_screen_unchanged(data, snapshot)
-        except CapsuleUnreachable:
-            return None
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
@@ -555,23 +467,3 @@ class RowManager(CapsuleManager):
         updated = replace(managed.row, **changes)
         await self._blocking(lambda: self._store.save(updated))
         managed.row = replace(managed.row, **changes)
-
-    async def _reload_agent_address_files(self) -> None:
-        """Reread the files that store the agents' mail addresses (identity files).
-
-        Agents that have declared an address are skipped, because a declared address overrides the file.
-        """
-        if ids := [row_id for row_id, managed in self._rows.items() if not managed.row.agent_handle]:
-            handles = await self._blocking(
-                lambda: row_handles.read_identity_file_addresses(self._home, self.engine_info, ids)
-            )
-            self._self_file_handles |= {row_id: handles.get(row_id, "") for row_id in ids if row_id in self._rows}
-
-
-def _build_unknown_terminal_refusal(key: str) -> TerminalRequestRefused:
-    return TerminalRequestRefused("unknown_workspace", f"unknown workspace: {key}")
-
-
-def _build_not_ready_refusal(row: Row) -> TerminalRequestRefused:
-    phase = row.phase.value
-    return TerminalRequestRefused("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))

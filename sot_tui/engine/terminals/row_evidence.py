@@ -105,7 +105,15 @@ class TerminalStateTracker:
 
     def _build_terminal_state(self, row: Row) -> RowSnapshot:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
-        identity = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.get_mail_address(row))
+        identity = (
+            row.id,
+            row.slug,
+            row.label,
+            row.root,
+            agent,
+            row.phase.value,
+            self._rows.addresses.get_mail_address(row),
+        )
         ending = (row.ended, row.activation_error, row.crashed)
         run, is_agent = self._runs.get(row.id), row.agent != catalog.SHELL.key
         if run is None or (row.phase not in RUNNING_PHASES and row.phase is not TerminalPhase.ENDING):

@@ -46,7 +46,7 @@ async def start_terminal(
     if isinstance(row, TerminalRequestRefused):
         occupant = next((old for old in rows.list_rows() if old.root == plan.project.root and not old.beside), None)
         if occupant and row.code in {"duplicate_root", "label_in_use"}:
-            handle = rows.get_mail_address(occupant)
+            handle = rows.addresses.get_mail_address(occupant)
             row = replace(
                 row, sentence=spawning.explain_occupied_folder(occupant.root, occupant.label, occupant.id, handle)
             )

@@ -58,11 +58,11 @@ class Terminal:
 
     async def wait_for_text(self, words):
         async with asyncio.timeout(DEADLINE_S):
-            while words not in "\n".join(read_screen_lines((await self.rows.read_screen(self.id)).screen)):  # noqa: ASYNC110
+            while words not in "\n".join(read_screen_lines((await self.rows.screens.read_screen(self.id)).screen)):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
 
     async def press(self, keys):
-        await self.rows.type_input(self.id, keys, enter=False)
+        await self.rows.screens.type_input(self.id, keys, enter=False)
 
     async def prompt(self, text, agent="claude"):
         return await keyboard.type_prompt(self.rows, self.id, agent, text)
@@ -127,7 +127,7 @@ async def test_nothing_is_typed_into_the_shell_below_a_box_that_an_agent_has_lef
     (terminal.folder / "box").write_text(BOX)
     await terminal.start("sh", "-c", "cat box; PS1= exec sh -i")
     async with asyncio.timeout(DEADLINE_S):
-        while not (await terminal.rows.read_screen(terminal.id)).signs.at_prompt:  # noqa: ASYNC110
+        while not (await terminal.rows.screens.read_screen(terminal.id)).signs.at_prompt:  # noqa: ASYNC110
             await asyncio.sleep(0.02)
     assert await terminal.prompt("touch ran\nnow") == DeliveryResult(DeliveryStatus.NOT_NOW, keyboard.NOT_RUNNING)
 
@@ -149,7 +149,7 @@ async def test_first_prompt_after_a_start_or_a_command_waits_for_a_dialog_that_r
                 await asyncio.sleep(0.02)
     typed_before = terminal.logged("got")
     monkeypatch.setattr(keyboard, "START_SECS", DEADLINE_S)
-    screen, looks = terminal.rows.read_screen, []
+    screen, looks = terminal.rows.screens.read_screen, []
 
     async def slow_start(key):
         looks.append(key)
@@ -157,14 +157,14 @@ async def test_first_prompt_after_a_start_or_a_command_waits_for_a_dialog_that_r
             (terminal.folder / "orders").write_text("dialog\n")
         return await screen(key)
 
-    monkeypatch.setattr(terminal.rows, "read_screen", slow_start)
+    monkeypatch.setattr(terminal.rows.screens, "read_screen", slow_start)
     assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.DIALOG)
     assert terminal.logged("got") == typed_before
 
 
 async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(terminal, monkeypatch):
     await terminal.start_agent()
-    type_on = terminal.rows.type_if_screen_unchanged
+    type_on = terminal.rows.screens.type_if_screen_unchanged
 
     async def then_a_key(*arguments):
         refused = await type_on(*arguments)
@@ -172,7 +172,7 @@ async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(ter
             await terminal.press(b" ")
         return refused
 
-    monkeypatch.setattr(terminal.rows, "type_if_screen_unchanged", then_a_key)
+    monkeypatch.setattr(terminal.rows.screens, "type_if_screen_unchanged", then_a_key)
     assert (await terminal.prompt("hello")).status is DeliveryStatus.UNKNOWN
     assert "\r" not in "".join(terminal.logged("got"))
 

@@ -51,7 +51,7 @@ class Typed:
                     assert self.rows.find_terminal(self.row).phase not in FINAL_PHASES, "the agent has ended"
                     await asyncio.sleep(0.2)
         except TimeoutError:
-            seen = await self.rows.read_screen(self.row)
+            seen = await self.rows.screens.read_screen(self.row)
             pytest.fail(
                 seen.sentence if isinstance(seen, TerminalRequestRefused) else "\n".join(read_screen_lines(seen.screen))
             )
@@ -62,9 +62,9 @@ class Typed:
 
         async def attempt():
             if await keyboard.explain_why_prompt_must_wait(self.rows, self.row, self.agent) == input_box.DIALOG:
-                seen = await self.rows.read_screen(self.row)
+                seen = await self.rows.screens.read_screen(self.row)
                 if dialog.detect_dialog(seen.screen):
-                    await self.rows.type_if_screen_unchanged(self.row, b"\r", seen)
+                    await self.rows.screens.type_if_screen_unchanged(self.row, b"\r", seen)
                 return None
             delivery = await keyboard.type_prompt(self.rows, self.row, self.agent, text)
             return delivery.status is not DeliveryStatus.NOT_NOW and delivery

@@ -11,7 +11,7 @@ __all__ = ["ended_rows", "start_row_manager"]
 
 async def size(engine, row):
     await until(lambda: engine.rows.get_capsule_client(row))
-    screen = (await engine.rows.read_screen(row)).screen
+    screen = (await engine.rows.screens.read_screen(row)).screen
     return screen.columns, screen.lines
 
 
@@ -23,7 +23,7 @@ async def test_shell_when_beside_a_row_then_there_is_one_without_a_handle_until_
         shell, twin = await asyncio.gather(*(engine.run_command(OpenShell(row, (70, 20))) for _ in range(2)))
         assert shell.row == twin.row != row
         assert await size(engine, shell.row) == (70, 20)
-        await engine.rows.type_input(
+        await engine.rows.screens.type_input(
             shell.row, b"sot-tui join --name x 2>err; echo $? >>err; mv err said\n", enter=False
         )
         await until((folder / "said").exists)
@@ -46,7 +46,7 @@ async def test_shell_when_in_a_plain_folder_then_that_stays_free_and_exit_remove
         shell = (await engine.run_command(OpenShell(folder, (0, 0)))).row
         row = (await engine.run_command(CreateRow("", folder, "none", command=SHELL, size=(5000, 9)))).row
         assert [await size(engine, one) for one in (shell, row)] == [(120, 40), (1000, 9)]
-        await engine.rows.type_input(shell, b"exit 3\n", enter=False)
+        await engine.rows.screens.type_input(shell, b"exit 3\n", enter=False)
         await until(lambda: list(engine.fleet.rows) == [row])
         await engine.run_command(StopAgentTerminal(row, remove=False))
         await engine.run_command(ResumeRow(row, (60, 15)))

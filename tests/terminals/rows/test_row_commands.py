@@ -91,7 +91,7 @@ async def asked(engine: Engine, row: str) -> TerminalDialogContent:
 
 async def shown(engine: Engine, row: str) -> str:
     assert engine.rows is not None
-    seen = await engine.rows.read_screen(row)
+    seen = await engine.rows.screens.read_screen(row)
     return "\n".join("".join(cell.data for cell in line).rstrip() for line in seen.screen.rows)  # type: ignore[union-attr]
 
 

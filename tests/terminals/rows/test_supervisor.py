@@ -17,7 +17,8 @@ from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.rows import orphans
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.engine.rows.row_manager import RowManager, TerminalInputResult, TerminalRemoved
+from sot_tui.engine.rows.row_manager import RowManager, TerminalRemoved
+from sot_tui.engine.rows.row_screens import TerminalInputResult
 from tests.terminals.rows.real_rows import find_capsules_under, until
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ def capsules(row: Row) -> list[int]:
 
 
 async def text(rows: RowManager, row: Row) -> str:
-    shown = await rows.read_screen(row.id)
+    shown = await rows.screens.read_screen(row.id)
     assert not isinstance(shown, TerminalRequestRefused), shown
     return "\n".join("".join(cell.data for cell in line).rstrip(" ") for line in shown.screen.rows)
 
@@ -105,8 +106,8 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
         assert environ[b"SOT_COMM_NAME"] == b"api-box"
         assert os.readlink(f"/proc/{agent}/cwd") == str(project)
         assert os.stat(folder_of(row)).st_mode & 0o777 == 0o700
-        assert rows.find_row_id_by_handle("api-box") == row.id
-        assert await rows.read_running_agent_addresses() == ("api-box",)
+        assert rows.addresses.find_row_id_by_handle("api-box") == row.id
+        assert await rows.addresses.read_running_agent_addresses() == ("api-box",)
 
 
 async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
@@ -115,9 +116,9 @@ async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
     async with start_row_manager() as rows:
         row = await made(rows, project)
         await shows(rows, row, "up")
-        assert await rows.type_input("api", b"hello", enter=True) == TerminalInputResult(5, "sent")
+        assert await rows.screens.type_input("api", b"hello", enter=True) == TerminalInputResult(5, "sent")
         await shows(rows, row, "got hello")
-        refused = await rows.type_input("nobody", b"x", enter=False)
+        refused = await rows.screens.type_input("nobody", b"x", enter=False)
         assert refused == TerminalRequestRefused("unknown_workspace", "unknown workspace: nobody")
 
 
@@ -271,15 +272,15 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(
 ) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
-        await rows.type_input("api", b"3\r", enter=False)
+        await rows.screens.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         ended = rows.find_terminal("api")
         assert ended is not None
         assert ended.ended == "it exited with 3"
-        assert rows.find_row_id_by_handle("api-box") == ""
-        assert await rows.read_running_agent_addresses() == ()
+        assert rows.addresses.find_row_id_by_handle("api-box") == ""
+        assert await rows.addresses.read_running_agent_addresses() == ()
         await until(lambda: capsules(row) == [])
-        refused = await rows.type_input("api", b"x", enter=False)
+        refused = await rows.screens.type_input("api", b"x", enter=False)
         assert refused == TerminalRequestRefused(
             "capsule_not_ready", "capsule row not ready (phase: ended_no_respawn)", (("phase", "ended_no_respawn"),)
         )
@@ -296,7 +297,7 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
     told = "agent 'api' has ended: it exited with 3"
     async with start_row_manager() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
-        await rows.type_input("api", b"3\r", enter=False)
+        await rows.screens.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines.count(told) == 1  # type: ignore[attr-defined]  # of the test's
     for _ in range(2):
@@ -307,7 +308,7 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert isinstance(await rows.restart_agent("api"), Row)
         await runs_anew(rows, row.run)
-        await rows.type_input("api", b"3\r", enter=False)
+        await rows.screens.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines.count(told) == 1, "another run has ended"  # type: ignore[attr-defined]  # as above
 
@@ -341,7 +342,7 @@ async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was
 ) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project)
-        await rows.type_input("api", b"before", enter=True)
+        await rows.screens.type_input("api", b"before", enter=True)
         await shows(rows, row, "got before")
         (capsule,) = capsules(row)
     async with start_row_manager() as rows:
@@ -423,7 +424,7 @@ async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
         os.kill(capsules(row)[0], signal.SIGKILL)
         await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
         assert "crashed 2 times" in now(rows).activation_error
-        assert rows.find_row_id_by_handle("api-box") == ""
+        assert rows.addresses.find_row_id_by_handle("api-box") == ""
 
 
 STUBBORN = ("/bin/sh", "-c", "trap '' HUP TERM; echo up; while :; do sleep 0.1; done")
@@ -623,12 +624,12 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
     async with start_row_manager() as rows:
         first, second = await made(rows, project, name="h"), await made(rows, two, label="two")
         assert await rows.assign_mail_address(first.id, "h") is None
-        assert rows.find_row_id_by_handle("h") == first.id
+        assert rows.addresses.find_row_id_by_handle("h") == first.id
         assert await rows.assign_mail_address(second.id, "h") is None
-        assert rows.find_row_id_by_handle("h") == second.id
+        assert rows.addresses.find_row_id_by_handle("h") == second.id
         lost = rows.find_terminal(first.id)
         assert lost is not None
-        assert rows.get_mail_address(lost) == ""
+        assert rows.addresses.get_mail_address(lost) == ""
         assert await rows.assign_mail_address("ws-no", "h") == TerminalRequestRefused(
             "unknown_workspace", 'unknown workspace: "ws-no"'
         )
@@ -636,7 +637,7 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
             "bad_handle", 'invalid handle: "a/b"'
         )
     async with start_row_manager() as rows:
-        assert rows.find_row_id_by_handle("h") == second.id
+        assert rows.addresses.find_row_id_by_handle("h") == second.id
 
 
 async def test_row_when_its_label_is_made_again_after_it_never_ran_then_keeps_its_id(

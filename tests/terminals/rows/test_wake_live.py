@@ -111,7 +111,7 @@ class Awake:
                 await asyncio.sleep(0.05)
 
     async def text(self, row: Row) -> str:
-        shown = await self.rows.read_screen(row.id)
+        shown = await self.rows.screens.read_screen(row.id)
         rows: Any = getattr(shown, "screen", None)
         return "\n".join("".join(cell.data for cell in line) for line in rows.rows) if rows else ""
 
@@ -302,8 +302,8 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     second = await awake.row("beta")
     slot = Path(awake.home.path) / "self" / f"box__{second.id}.txt"
     slot.write_text("alpha\n")
-    await awake.rows.read_running_agent_addresses()
-    assert awake.rows.get_mail_address(second) == "alpha"
+    await awake.rows.addresses.read_running_agent_addresses()
+    assert awake.rows.addresses.get_mail_address(second) == "alpha"
     awake.begin()
     awake.mail("alpha")
     await until(lambda: awake.why.get("alpha"))

@@ -132,7 +132,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
         await opened.until(lambda: opened.fleet.agents["Api-box"].state is not State.BLOCKED, "it goes on")
         await opened.until(lambda: "rm -r build" not in opened.nav.pane.view.visible_text)
         assert opened.engine.rows is not None
-        shown = await opened.engine.rows.read_screen(row)
+        shown = await opened.engine.rows.screens.read_screen(row)
         assert "chosen 2" in "".join(cell.data for cell in shown.screen.rows[0])  # type: ignore[union-attr]
         log = comm_home.parent / "state/sot/tui/events.log"
         await opened.until(lambda: f" row in the first dashboard: {said}\n" in log.read_text(), "the log")

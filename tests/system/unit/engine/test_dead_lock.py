@@ -53,7 +53,7 @@ async def watching(comm_home, *, remote=False):
             passes.append(None)
             return ("anna",)
 
-        engine.rows.read_running_agent_addresses = handles
+        engine.rows.addresses.read_running_agent_addresses = handles
         await until(lambda: len(passes) > 2, "two whole passes")
         yield engine, window
 
