@@ -244,6 +244,8 @@ def _disambiguate_agent_names(project: str, group: list[AgentView]) -> dict[str,
     for agent in group:
         if agent.is_user or agent.wire_key == project:  # commands match handles first, so this name cannot change
             name = project
+        elif agent.planned and not all(other.planned for other in group):  # its agent is starting
+            name = f"{project} (task)"
         elif not agent.is_local:
             name = f"{project}@{_short_host_name(agent)}" if agent.host else agent.address
         elif len(local_roots) > 1:

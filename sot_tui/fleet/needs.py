@@ -14,6 +14,8 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet import agent_keys, explanation, labels
+from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.wording import describe_check_in_full
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
@@ -66,9 +68,9 @@ def list_items_needing_user(
         if not requests and not (agent and agent.status(now).source == MAIL):
             summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
             need_id = agent_keys.make_need_id(agent, need.why.name, need.since)
-            plain = PendingAgentRequest(
-                need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ()
-            )
+            check = get_current_check(agent, now) if agent else None
+            lines = (summary, describe_check_in_full(check)) if check and check.needs_a_look else (summary,)
+            plain = PendingAgentRequest(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, lines, ())
             requests = [dialog or plain]
         requests += agent.mailed_questions if agent else []
         needs += [

@@ -28,6 +28,7 @@ Usage: sot-tui send @ADDRESS MESSAGE... | @ADDRESS --file PATH | --broadcast MES
 
 Options go before the message. Put -- before a message that starts with a dash.
 Only the first word is the recipient, so a message can start with @.
+A shell needs an address for replies first: run sot-tui join.
 """
 
 BROADCAST = "--broadcast"

@@ -70,6 +70,7 @@ def test_list_opens_on_the_summary_with_questions_then_failures_then_a_stack_fro
     shop.report("unsure", "blocked")
     restart_after_kill(machine)
 
+    until(lambda: "> check failed: FAILED [b]test_tax" in machine.run("needs"))
     window = open_dashboard(80, 40)
     window.wait_for_text("2 passed  1 failed  1 asks")
     window.wait_for_text("FAILED [b]test_tax")

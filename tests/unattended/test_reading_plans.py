@@ -8,8 +8,11 @@ import pytest
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.errors import UsageError
+from sot_tui.fleet import labels
 from sot_tui.fleet.planned.conditions import format_condition, parse_condition
 from sot_tui.fleet.planned.task_list import looks_like_task_list, parse_task_list
+from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.values import Fleet, RowSnapshot
 
 
 @pytest.mark.parametrize(
@@ -111,3 +114,10 @@ def test_permission_mode_comes_from_the_arguments_then_the_settings(tmp_path):
     assert claude.describe_stops(environ, "/r", ("--permission-mode=auto",)) == ""
     assert "asks" in get_adapter("codex").describe_stops(environ, "/r", ())
     assert get_adapter("codex").describe_stops(environ, "/r", ("-c", 'approval_policy="never"')) == ""
+
+
+def test_task_that_is_listed_beside_its_new_agent_keeps_a_readable_name():
+    task = PlannedTask("task:1", "Fix it", "/shop", "/shop", "/worktrees/shop-wt-fix", "fix", "claude")
+    row = RowSnapshot("r", "r", "shop-wt-fix", task.folder, "claude", "starting")
+    names = labels.get_display_names_by_key(Fleet(rows={"r": row}, planned={task.id: task}))
+    assert names == {"row:r": "shop/fix", "task:1": "shop/fix (task)"}

@@ -30,6 +30,10 @@ def explain_check(check: WorkCheck) -> str:
     return f"Changed {', '.join(check.changed_tests)}" if check.changed_tests else check.summary
 
 
+def describe_check_in_full(check: WorkCheck) -> str:
+    return ": ".join(filter(None, (describe_check(check), explain_check(check))))
+
+
 def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
     return check and {
         "state": check.state.value,

@@ -6,7 +6,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.checks.current import get_current_check
-from sot_tui.fleet.checks.wording import describe_check, explain_check
+from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns import is_between_turns
 from sot_tui.fleet.values import State
@@ -69,5 +69,5 @@ def include_check(turn: TurnWaitStatus, agent: AgentView, now: float) -> TurnWai
         return turn._replace(outcome="failed", text=f"not checked: {reason}")
     if check is None or not check.is_final:
         return TurnWaitStatus(describe_check(check) or "no finished turn has been checked yet")
-    text = ": ".join(filter(None, (describe_check(check), explain_check(check))))
+    text = describe_check_in_full(check)
     return TurnWaitStatus(text, "done" if check.state in {CheckState.PASSED, CheckState.NO_CHANGES} else "failed", text)
