@@ -81,6 +81,10 @@ class Daemons:
         assert said.startswith("sotd: serving "), said
         return one
 
+    def is_listening(self):
+        with socket.socket(socket.AF_UNIX) as client:
+            return client.connect_ex(str(self.socket)) == 0
+
     def close(self) -> None:
         for one in self.started:
             if one.poll() is None:
@@ -182,7 +186,7 @@ def test_run_when_another_engine_runs_then_waited_for_and_the_duties_are_taken_o
     second = daemons.start()
     first.send_signal(signal.SIGTERM)
     assert first.wait(DEADLINE_S) == 0
-    until(daemons.socket.exists, "the second one listens")
+    until(daemons.is_listening, "the second one listens")
     assert asked(daemons.socket, "ping", {}) == {"ok": True}
     assert second.poll() is None
 
