@@ -98,7 +98,7 @@ def build_agent_label_from_unique_name(agent: AgentView, name: str, title_from_u
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
         name,
-        title_from_user or (session.title if session else ""),
+        title_from_user or (row.title if row else "") or (session.title if session else ""),
         kind,
         session.place if session and not row else "",
         "" if agent.is_local else _short_host_name(agent),

@@ -152,6 +152,8 @@ class RowSnapshot(NamedTuple):
     """When the program in the terminal was last started; 0 if unknown."""
     task: str = ""
     """The first line of the task that it was started with."""
+    title: str = ""
+    """The user's own title for that task, if it came from a list."""
 
 
 class Continuation(NamedTuple):

@@ -49,6 +49,9 @@ def test_follower_is_held_by_a_failure_and_then_stacked_on_uncommitted_work(nigh
     machine.run("prompt", "@shop/touch-broken", "mv broken one")
     assert "check passed" in machine.run("wait", "@shop/cp-one-two", "--check", "--timeout", "200")
     assert git(night.tree("cp-one-two"), "status", "-s") == "?? two\n"
+    night.kill_service()
+    machine.start()
+    until(lambda: night.lines().get("shop/cp-one-two", {}).get("title") == "cp one two", night.lines)
 
 
 @pytest.mark.parametrize("place", ["here", "shell", "server", "nowhere"])

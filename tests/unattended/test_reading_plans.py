@@ -28,7 +28,7 @@ from sot_tui.fleet.values import Fleet, RowSnapshot
 )
 def test_nested_item_follows_its_parent(text):
     assert looks_like_task_list(text)
-    assert parse_task_list(text) == [("a", None), ("b", 0), ("c", None)]
+    assert parse_task_list(text) == [("a", None, "a"), ("b", 0, "b"), ("c", None, "c")]
 
 
 def test_indented_lines_and_code_belong_to_their_task():

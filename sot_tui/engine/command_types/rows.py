@@ -100,6 +100,8 @@ class CreateRow(
     """With `worktree`: the local or remote branch to start from. Defaults to the main checkout's branch."""
     mode: str = ""
     """One of the agent's `start_modes`; empty for the user's own. It is not remembered."""
+    title: str = ""
+    """The title that the task has in the user's list."""
 
     def is_user_only(self) -> bool:
         """Return True if the new agent is given a first task, because only the user may prompt an agent."""

@@ -9,10 +9,11 @@ from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import make_unique, make_worktree_name
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.fleet.agent_keys import make_planned_task_id
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
-from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.planned.values import TITLE_CHARS, PlannedTask
 from sot_tui.session import identity, start_defaults
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches import start_point
@@ -57,13 +58,14 @@ def build_tasks(
         planned_at=now,
     )
     tasks: list[PlannedTask] = []
-    for text, parent in request.tasks:
+    for text, parent, title in request.tasks:
         name = chosen or make_unique(make_worktree_name(common.name or text) or "task", taken)
         taken.add(name)
         position += 1
         task = common._replace(
             id=make_planned_task_id(os.urandom(8).hex()), text=text.strip(), short_name=name, position=position
         )
+        task = task._replace(list_title=sanitize_line(title, TITLE_CHARS))
         if has_worktree:
             task = task._replace(folder=os.path.realpath(worktrees.worktree_path(project, name)))
         if parent is not None:

@@ -98,7 +98,8 @@ class TaskStart:
         if environ is None:
             resolve = partial(environment_origin.resolve_agent_environment, core.home, core.environ, 0)
             environ = environment_origin.restore_choices(await core.pool.run(resolve), self._stored.variables)
-        result = await start_terminal(core, self._rows, replace(request, size=self._stored.size), environ)
+        request = replace(request, size=self._stored.size, title=task.list_title)
+        result = await start_terminal(core, self._rows, request, environ)
         if not result.good:
             raise RefusedError(result.sentence)
         return result.row

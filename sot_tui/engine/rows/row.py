@@ -63,6 +63,8 @@ class Row:
     agent_handle: str = ""
     """The handle that the row's session has declared; empty if none."""
     task: str = ""
+    title: str = ""
+    """The title that its task had in the user's list."""
     account: str = ""
     command: tuple[str, ...] = ()
     """For a row without an agent, the command to run instead of a shell."""
@@ -147,6 +149,7 @@ class NewTerminalSpec:
     autostart_claude: bool = False
     agent_name: str = ""
     task: str = ""
+    title: str = ""
     account: str = ""
     runtime: str = ""
     command: tuple[str, ...] = ()

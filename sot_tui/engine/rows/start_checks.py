@@ -63,6 +63,7 @@ def validate_new_terminal(
         agent=spec.agent or (catalog.DEFAULT if spec.autostart_claude else catalog.SHELL).key,
         agent_name=spec.agent_name,
         task=spec.task,
+        title=spec.title,
         account=spec.account,
         command=spec.command,
         arguments=spec.arguments,

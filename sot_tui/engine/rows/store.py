@@ -137,6 +137,7 @@ def parse_terminal_record(text: str, slug: str) -> Row:
         agent_name=name if names.is_file_safe_handle(name) else "",
         agent_handle=handle if names.is_file_safe_handle(handle) else "",
         task=_get_string(data, "task"),
+        title=_get_string(own, "title"),
         account=_get_string(data, "account"),
         command=command,
         arguments=extra,
@@ -167,7 +168,7 @@ def format_terminal_record(row: Row, other_tables: str = "") -> str:
     lines += ["", f"[{_OWN_TABLE}]", f"{stored_format.KEY} = {stored_format.FORMAT}"]
     lists = (("command", row.command), ("arguments", row.arguments))
     lines += [f"{key} = [{', '.join(map(_format_toml_value, strings))}]" for key, strings in lists if strings]
-    texts = (("folder", row.folder), ("beside", row.beside), ("program", row.program))
+    texts = (("folder", row.folder), ("beside", row.beside), ("program", row.program), ("title", row.title))
     lines += [f"{key} = {_format_toml_value(value)}" for key, value in texts if value]
     return "\n".join([*lines, ""]) + (f"\n{other_tables}" if other_tables else "")
 

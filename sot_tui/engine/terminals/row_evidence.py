@@ -98,7 +98,10 @@ class TerminalStateTracker:
             self.turns.forget_all_terminals_except({row.id for row in rows})
         return tuple(
             self._build_terminal_state(row)._replace(
-                interrupted=self.turns.get_interrupted_turn_start(row), started=row.started_at, task=row.task
+                interrupted=self.turns.get_interrupted_turn_start(row),
+                started=row.started_at,
+                task=row.task,
+                title=row.title,
             )
             for row in rows
         )

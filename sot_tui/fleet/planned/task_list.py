@@ -22,6 +22,7 @@ class ListedTask(NamedTuple):
     text: str
     parent: int | None = None
     """The index of the task that it follows."""
+    title: str = ""
 
 
 class _Item(NamedTuple):
@@ -60,7 +61,7 @@ def parse_task_list(text: str) -> list[ListedTask]:
         is_open = bool(task) and not item.is_ticked
         indexes[item.number] = len(tasks) if is_open else parent
         if is_open:
-            tasks.append(ListedTask(task, parent))
+            tasks.append(ListedTask(task, parent, task.partition("\n")[0]))
     if not tasks:
         raise UsageError("the list has no open task; begin each with '- '")
     return tasks

@@ -17,7 +17,7 @@ PROMPT_CHARS = 100_000
 MAX_TASKS = 500
 MAX_TASK_CHARS = 2_000_000
 """For all planned tasks together, because they share one file."""
-_TITLE_CHARS = 200
+TITLE_CHARS = 200
 
 
 class PlannedTask(NamedTuple):
@@ -48,6 +48,8 @@ class PlannedTask(NamedTuple):
     """Its predecessor has stopped."""
     held_since: float = 0.0
     """Since when it needs the user; 0 if it does not."""
+    list_title: str = ""
+    """Its heading, bold lead or first line in the user's list. Its agent keeps it, as `RowSnapshot.title`."""
 
     @property
     def has_worktree(self) -> bool:
@@ -59,7 +61,7 @@ class PlannedTask(NamedTuple):
 
     @property
     def title(self) -> str:
-        return self.name or self.text[:_TITLE_CHARS].partition("\n")[0]
+        return self.name or self.list_title or self.text[:TITLE_CHARS].partition("\n")[0]
 
     @property
     def prompt_id(self) -> str:
