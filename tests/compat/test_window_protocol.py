@@ -96,7 +96,7 @@ def test_protocol_when_compared_with_a_release_then_only_additions_differ(releas
 
 
 def test_releases_when_listed_then_each_is_recorded():
-    assert {"59f187a", "6117d3b6", "b35f239"} <= {path.stem for path in RELEASES}
+    assert {"59f187a", "6117d3b6", "b35f239", "b0aee30"} <= {path.stem for path in RELEASES}
 
 
 def sample(members="ON OFF", **defaults):
