@@ -30,7 +30,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
 from sot_tui.engine.rows import capsule_protocol, capsule_server, run_folder, systemd_scope
 from sot_tui.engine.rows.agent_process import AgentProcess, find_program
-from sot_tui.engine.rows.capsule_loop import AgentRun, CapsuleLoop
+from sot_tui.engine.rows.agent_run import AgentRun
+from sot_tui.engine.rows.capsule_loop import CapsuleLoop
 from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.orphans import stop_orphaned_agent
