@@ -119,7 +119,11 @@ async def _stop_agent_or_remove_terminal(
 
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
-    row = await context.get(TerminalServices).require_rows().restart_agent(command.row, command.asker, command.size)
+    row = (
+        await context.get(TerminalServices)
+        .require_rows()
+        .restarts.restart_agent(command.row, command.asker, command.size)
+    )
     if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.sentence)
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
@@ -129,9 +133,7 @@ async def _resume_terminal(context: CommandContext, command: command_types.Resum
 async def _get_resume_command(
     context: CommandContext, command: command_types.GetResumeCommand
 ) -> command_types.ResumeCommandLine:
-    return await context.in_thread(
-        partial(context.get(TerminalServices).require_rows().build_resume_command, command.row, command.asker)
-    )
+    return await context.get(TerminalServices).require_rows().restarts.build_resume_command(command.row, command.asker)
 
 
 @command_handler(command_types.ReadRemoteScreen)

@@ -38,7 +38,7 @@ class FakeRowSupervisor:
     listeners: list[Callable[[str, Row], None]] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        self.addresses = self.screens = self
+        self.addresses = self.screens = self.restarts = self
 
     def add(self, slug: str, **fields: object) -> Row:
         row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=TerminalPhase.READY)

@@ -84,7 +84,7 @@ class UsageLimitHandler:
     ) -> CommandOutcome:
         row = agent.row
         if row and agent.ended:
-            resumed = await rows.restart_agent(row.id, caller_pid)
+            resumed = await rows.restarts.restart_agent(row.id, caller_pid)
             if isinstance(resumed, TerminalRequestRefused):
                 return CommandOutcome(good=False, sentence=resumed.sentence)
         elif row:
@@ -113,7 +113,7 @@ class UsageLimitHandler:
         was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED
         account = "" if command.account == DEFAULT_ACCOUNT else command.account
         copy_conversation = partial(accounts.copy_conversation_to_account, core.home, row, command.account)
-        if refused := await rows.change_account(row.id, account, command.asker, copy_conversation):
+        if refused := await rows.restarts.change_account(row.id, account, command.asker, copy_conversation):
             return CommandOutcome(good=False, sentence=refused.sentence)
         if was_limited:
             outcome = await self._prompts.send_continue(

@@ -158,7 +158,9 @@ class HandOverService:
         rows, (row, _) = self._terminals.require_rows(), self._find(hand_over.row)
         if row.run == hand_over.run or row.agent != hand_over.successor.agent:
             changes = {**hand_over.successor._asdict(), "agent_name": rows.addresses.get_mail_address(row)}
-            if refused := await rows.replace_agent(row.id, changes, self._callers.get(row.id, 0), resumes=False):
+            if refused := await rows.restarts.replace_agent(
+                row.id, changes, self._callers.get(row.id, 0), resumes=False
+            ):
                 return self._give_up(hand_over, self._find(row.id)[0].activation_error or refused.sentence)
         return hand_over._replace(step=PROMPTING)
 
@@ -214,7 +216,9 @@ class HandOverService:
             changes["past"] = conversations.PastConversation(hand_over.conversation, table.config_folder(core.environ))
         if not hand_over.resumes_first:
             return await rows.change_launch_settings(hand_over.row, **changes)
-        return await rows.replace_agent(hand_over.row, changes, self._callers.get(hand_over.row, 0), resumes=True)
+        return await rows.restarts.replace_agent(
+            hand_over.row, changes, self._callers.get(hand_over.row, 0), resumes=True
+        )
 
     # -- the queue -----------------------------------------------------------------------------------------------------
 

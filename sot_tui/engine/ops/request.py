@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.ops.admission import ClientHello
     from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
     from sot_tui.engine.rows.row_handles import RowAddresses
+    from sot_tui.engine.rows.row_restarts import RowRestarts
     from sot_tui.engine.rows.row_screens import RowScreens
     from sot_tui.fleet.values import Fleet
     from sot_tui.wire.links import LinkStatus
@@ -55,6 +56,7 @@ class RowOperations(Protocol):
 
     addresses: RowAddresses
     screens: RowScreens
+    restarts: RowRestarts
 
     @property
     def has_finished_startup_checks(self) -> bool:
@@ -77,9 +79,6 @@ class RowOperations(Protocol):
 
     async def mark_turn_seen(self, key: str) -> str:
         """Mark an agent's finished turn as seen. Return its terminal's id, or "" if there is no such terminal."""
-
-    async def restart_agent(self, key: str) -> Row | TerminalRequestRefused:
-        """Restart the agent in a terminal (row)."""
 
     def subscribe_to_changes(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
         """Call `changed(action, terminal)` after each change to an agent terminal. Return an unsubscribe function.

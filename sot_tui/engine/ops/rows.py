@@ -200,7 +200,7 @@ class TerminalTypingHandler:
         context: OpContext, request: OpRequest, row: Row, data: bytes, *, by_session: bool
     ) -> OpReply:
         if await _is_terminal_stopped(context, row.id):
-            resumed = await context.rows.restart_agent(row.id)
+            resumed = await context.rows.restarts.restart_agent(row.id)
             if isinstance(resumed, TerminalRequestRefused):
                 return build_error_reply("capsule_not_ready", resumed.sentence, phase=row.phase.value)
             await _wait_for_terminal_start(context, row.id)

@@ -83,7 +83,7 @@ class TaskStart:
             if not (row.task and task.text.startswith(row.task)):
                 raise RefusedError(f"{task.folder} is in use")
             if row.phase in {*FINAL_PHASES, TerminalPhase.STOPPED}:
-                await self._rows.restart_agent(row.id)
+                await self._rows.restarts.restart_agent(row.id)
             return row.id
         request = CreateRow("", task.root, task.agent, task=task.text, account=task.account, arguments=task.arguments)
         if task.has_worktree:

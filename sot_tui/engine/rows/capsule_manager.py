@@ -12,9 +12,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import signal
-from collections import deque
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -32,10 +30,12 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.capsule_client import CapsuleStatus
+    from sot_tui.engine.rows.row_table import ManagedTerminal, RowTable
 
 RESPONSE_TIMEOUT_SECS = 2.0
 """Timeout for a capsule's response."""
+CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
+"""Seconds before each successive restart of a crashed capsule (docs/reference/socket.md)."""
 CRASH_WINDOW_SECS = 60.0
 """The period over which crashes are counted against the restart limit."""
 STOP_TIMEOUT_SECS = 20.0
@@ -53,73 +53,51 @@ _PHASES = {
 }
 
 
-@dataclass(slots=True)
-class ManagedTerminal:
-    """An agent terminal (row), with the engine's runtime state for the process that owns it."""
-
-    row: Row
-    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    client: CapsuleClient | None = None
-    status: CapsuleStatus | None = None
-    failures: int = 0
-    crashes: deque[float] = field(default_factory=deque)
-    poll_now: asyncio.Event = field(default_factory=asyncio.Event)
-    monitor_task: asyncio.Task[None] | None = None
-    environ: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """The environment of the last start, reused for a restart after a crash."""
-    size: tuple[int, int] | None = None
-
-
 class CapsuleManager:
-    """Base class of `RowManager` that manages the processes that host agent terminals (capsules).
-
-    It never adds, saves or removes a terminal.
-    """
+    """Manages the processes that host agent terminals (capsules). It never adds, saves or removes a terminal."""
 
     def __init__(
         self,
         home: CommHome,
         environ: Mapping[str, str],
         engine_info: launch.EngineLocations,
+        table: RowTable,
         *,
         blocking: ThreadRunner,
         starting: ThreadRunner,
         log: Callable[[str, bool], None],
-        crash_pauses: tuple[float, ...],
     ) -> None:
         """`blocking` and `starting` both run a function in a thread.
 
         `blocking` is for disk operations, and `starting` is for starting a terminal host process.
         """
-        self._crash_pauses = crash_pauses
+        self.crash_pauses: tuple[float, ...] = CRASH_PAUSES
         self.end_secs = STOP_TIMEOUT_SECS
         """Timeout for stopping a run."""
         self.on_connected: Callable[[str, CapsuleClient], None] = lambda _row, _lane: None
         """Called with the row id and the client whenever a capsule connection is opened."""
-        self._home = home
+        self._home, self._table = home, table
         self._environ = dict(environ)
-        self.engine_info = replace(engine_info, path=environ.get("PATH", ""))
+        self.engine_info = engine_info
         self._blocking, self._starting, self._log = blocking, starting, log
-        self._rows: dict[str, ManagedTerminal] = {}
-        self._listeners: list[Callable[[str, Row], None]] = []
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
-    async def _resolve_agent_environment(self, caller_pid: int) -> Mapping[str, str]:
+    async def resolve_agent_environment(self, caller_pid: int) -> Mapping[str, str]:
         return await self._starting(
             lambda: environment_origin.resolve_agent_environment(self._home, self._environ, caller_pid)
         )
 
-    async def _start_capsule(self, managed: ManagedTerminal, *, resumes: bool) -> TerminalRequestRefused | None:
+    async def start_capsule(self, managed: ManagedTerminal, *, resumes: bool) -> TerminalRequestRefused | None:
         """Start the process that owns an agent's terminal, and return the error if that fails.
 
         The caller holds the terminal's lock.
         """
         row = managed.row
-        self._update_terminal_record(managed, phase=TerminalPhase.STARTING, activation_error="")
+        self._table.update(managed, phase=TerminalPhase.STARTING, activation_error="")
         run = generate_run_id(self._home.clock.now(), secrets.token_bytes(10))
         columns, lines = capsule_start.choose_initial_terminal_size(managed.size)
-        managed.environ = managed.environ or await self._resolve_agent_environment(0)
+        managed.environ = managed.environ or await self.resolve_agent_environment(0)
         try:
             prepared = await self._blocking(
                 partial(launch.prepare_launch, self._home, row, managed.environ, self.engine_info, resumes=resumes)
@@ -143,11 +121,11 @@ class CapsuleManager:
             )
         if isinstance(started, capsule_start.CapsuleStartFailure):
             phase = TerminalPhase.UNREACHABLE if started.row_locked else TerminalPhase.TERMINAL
-            self._update_terminal_record(managed, phase=phase, activation_error=started.reason)
+            self._table.update(managed, phase=phase, activation_error=started.reason)
             return TerminalRequestRefused(
                 "capsule_spawn_failed", f"capsule workspace could not be started: {started.reason}"
             )
-        self._update_terminal_record(managed, run=run, ended="", ended_at=0.0, crashed=False, past=None)
+        self._table.update(managed, run=run, ended="", ended_at=0.0, crashed=False, past=None)
         managed.failures = 0
         await self._fetch_status_and_update_terminal(managed)
         managed.poll_now.set()
@@ -155,24 +133,24 @@ class CapsuleManager:
 
     # -- monitoring ----------------------------------------------------------------------------------------------------
 
-    async def _reconnect_or_resume_agent(self, managed: ManagedTerminal) -> None:
+    async def reconnect_or_resume_agent(self, managed: ManagedTerminal) -> None:
         """At engine startup, reconnect to an agent that is still running, or restart one that was interrupted.
 
         An agent that has ended is not restarted.
         """
         async with managed.lock:
             folder = self._get_terminal_state_folder(managed)
-            if self._rows.get(managed.row.id) is not managed:
+            if self._table.by_id.get(managed.row.id) is not managed:
                 return  # the row was removed in the meantime
             try:
                 run = await self._blocking(lambda: run_folder.read_current_run_id(self._home.disk, folder))
             except UnreadableError as error:
-                self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
-                self._record_terminal_error(managed, error.message)
+                self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
+                self.record_terminal_error(managed, error.message)
                 return
             if not run:
                 return
-            self._update_terminal_record(managed, run=run)
+            self._table.update(managed, run=run)
             if await self._ensure_connected(managed):
                 if await self._fetch_status_and_update_terminal(managed) and managed.status:
                     managed.environ = await self._blocking(
@@ -183,15 +161,15 @@ class CapsuleManager:
                 return
             if managed.client is None and managed.row.phase is not TerminalPhase.FOREIGN:
                 self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
-                await self._start_capsule(managed, resumes=True)
+                await self.start_capsule(managed, resumes=True)
 
-    def _record_terminal_error(self, managed: ManagedTerminal, message: str) -> None:
+    def record_terminal_error(self, managed: ManagedTerminal, message: str) -> None:
         """Store an error on the terminal and log it, unless it repeats the previous error."""
         if managed.row.activation_error != message:
-            self._update_terminal_record(managed, activation_error=message)
+            self._table.update(managed, activation_error=message)
             self._log(f"agent '{managed.row.slug}': {message}", False)
 
-    async def _poll_capsule_health(self, managed: ManagedTerminal) -> float | None:
+    async def poll_capsule_health(self, managed: ManagedTerminal) -> float | None:
         """Check a terminal host process once. If it has crashed, return the delay before its restart, else None."""
         async with managed.lock:
             if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
@@ -207,7 +185,7 @@ class CapsuleManager:
                 return None
             folder = self._get_terminal_state_folder(managed)
             if await self._blocking(lambda: capsule_start.is_terminal_lock_held(self._home.disk, folder)):
-                self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
+                self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
                 return None
             return await self._handle_capsule_crash(managed)
 
@@ -215,18 +193,18 @@ class CapsuleManager:
         now = self._home.clock.monotonic()
         while managed.crashes and now - managed.crashes[0] > CRASH_WINDOW_SECS:
             managed.crashes.popleft()
-        if len(managed.crashes) >= len(self._crash_pauses):
+        if len(managed.crashes) >= len(self.crash_pauses):
             # A row that is no longer restarted releases its handle, so its agent must be gone first.
             home, folder = self._home, self._get_terminal_state_folder(managed)
             orphan_error = await self._starting(
                 lambda: orphans.stop_orphaned_agent(home.disk, home.clock, home.procs, folder)
             )
             if orphan_error:
-                self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
-                self._record_terminal_error(managed, orphan_error)
+                self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
+                self.record_terminal_error(managed, orphan_error)
                 return None
             reason = f"its terminal process crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
-            self._update_terminal_record(
+            self._table.update(
                 managed,
                 phase=TerminalPhase.TERMINAL,
                 activation_error=reason,
@@ -235,20 +213,20 @@ class CapsuleManager:
             )
             self._log(f"agent '{managed.row.slug}' will not be restarted: {reason}", False)
             return None
-        pause = self._crash_pauses[len(managed.crashes)]
+        pause = self.crash_pauses[len(managed.crashes)]
         managed.crashes.append(now)
-        self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
+        self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
         self._log(f"agent '{managed.row.slug}': its terminal process is gone; restarting in {pause:g} s", False)
         return pause
 
-    async def _restart_capsule(self, managed: ManagedTerminal) -> None:
+    async def restart_capsule(self, managed: ManagedTerminal) -> None:
         async with managed.lock:
             if (
                 managed.row.phase is TerminalPhase.UNREACHABLE
-                and managed.row.id in self._rows
+                and managed.row.id in self._table.by_id
                 and not await self._update_phase_from_run_record(managed)
             ):
-                await self._start_capsule(managed, resumes=True)
+                await self.start_capsule(managed, resumes=True)
 
     async def _ensure_connected(self, managed: ManagedTerminal) -> bool:
         """Connect to the terminal host process unless already connected. Return whether there is a connection.
@@ -257,13 +235,13 @@ class CapsuleManager:
         """
         if managed.client is not None and not managed.client.closed.is_set():
             return True
-        await self._disconnect(managed)
+        await self.disconnect(managed)
         try:
             client = await CapsuleClient.open(
                 paths.capsule_socket_path(self._get_terminal_state_folder(managed)), RESPONSE_TIMEOUT_SECS
             )
         except CapsuleVersionMismatch:
-            self._update_terminal_record(managed, phase=TerminalPhase.FOREIGN)
+            self._table.update(managed, phase=TerminalPhase.FOREIGN)
             return False
         except CapsuleUnreachable:
             return False
@@ -282,12 +260,10 @@ class CapsuleManager:
         try:
             status = await managed.client.fetch_terminal_status()
         except CapsuleUnreachable:
-            await self._disconnect(managed)
+            await self.disconnect(managed)
             return False
         managed.status, managed.failures = status, 0
-        self._update_terminal_record(
-            managed, phase=_PHASES.get(status.phase, TerminalPhase.UNREACHABLE), run=status.run
-        )
+        self._table.update(managed, phase=_PHASES.get(status.phase, TerminalPhase.UNREACHABLE), run=status.run)
         return True
 
     async def _update_phase_from_run_record(self, managed: ManagedTerminal) -> bool:
@@ -301,11 +277,11 @@ class CapsuleManager:
         try:
             record = await self._blocking(lambda: run_folder.read_run_record(self._home.disk, folder, row.run))
         except UnreadableError as error:  # the run may or may not have ended: start and stop nothing on a guess
-            self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
-            self._record_terminal_error(managed, error.message)
+            self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
+            self.record_terminal_error(managed, error.message)
             return True
         if record is None:
-            self._update_terminal_record(managed, phase=TerminalPhase.FOREIGN)
+            self._table.update(managed, phase=TerminalPhase.FOREIGN)
             return True
         if record.exit and not record.reason and await self._blocking(lambda: self._was_trust_declined(row, folder)):
             record = record._replace(reason="the folder was not trusted")
@@ -321,7 +297,7 @@ class CapsuleManager:
         # A shell exits with the status of its last command, so a non-zero status is not a crash.
         failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
         crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}
-        self._update_terminal_record(
+        self._table.update(
             managed,
             phase=TerminalPhase.ENDED,
             ended=description,
@@ -346,7 +322,7 @@ class CapsuleManager:
 
     # -- stopping ------------------------------------------------------------------------------------------------------
 
-    async def _stop_agent_and_verify_exit(self, managed: ManagedTerminal, reason: str) -> str:
+    async def stop_agent_and_verify_exit(self, managed: ManagedTerminal, reason: str) -> str:
         """Stop a terminal's agent and verify that it has exited. Return an error message, or "" on success.
 
         The caller holds the terminal's lock.
@@ -360,13 +336,13 @@ class CapsuleManager:
                 return unreadable.message
             if not run and managed.row.phase is TerminalPhase.STOPPED:
                 return ""
-            self._update_terminal_record(managed, run=run)
+            self._table.update(managed, run=run)
         if managed.row.phase is TerminalPhase.FOREIGN:
             return "its run belongs to another implementation"
         clock = self._home.clock
         deadline = clock.monotonic() + self.end_secs
         if await self._ensure_connected(managed) and managed.client is not None:
-            self._update_terminal_record(managed, phase=TerminalPhase.ENDING)
+            self._table.update(managed, phase=TerminalPhase.ENDING)
             with suppress(CapsuleUnreachable, TimeoutError):
                 await managed.client.request_agent_stop(reason)
                 async with asyncio.timeout(self.end_secs):
@@ -384,7 +360,7 @@ class CapsuleManager:
                 else ""
             )
             return f"its terminal process does not end{f': {capsule_error}' if capsule_error else ''}"
-        await self._disconnect(managed)
+        await self.disconnect(managed)
         if managed.row.phase is not TerminalPhase.ENDED:
             # The capsule was killed before recording an exit, so the agent may have outlived it.
             home, folder = self._home, self._get_terminal_state_folder(managed)
@@ -394,7 +370,7 @@ class CapsuleManager:
             if orphan_error:
                 managed.poll_now.set()
                 return orphan_error
-            self._update_terminal_record(managed, phase=TerminalPhase.ENDED, ended=reason)
+            self._table.update(managed, phase=TerminalPhase.ENDED, ended=reason)
         return ""
 
     async def _has_capsule_exited(self, managed: ManagedTerminal) -> bool:
@@ -408,24 +384,10 @@ class CapsuleManager:
         await self._update_phase_from_run_record(managed)
         return True
 
-    async def _disconnect(self, managed: ManagedTerminal) -> None:
+    async def disconnect(self, managed: ManagedTerminal) -> None:
         client, managed.client, managed.status = managed.client, None, None
         if client is not None:
             await client.close()
 
-    # -- row state -----------------------------------------------------------------------------------------------------
-
     def _get_terminal_state_folder(self, managed: ManagedTerminal) -> str:
         return paths.row_folder(self._environ, managed.row.id)
-
-    def _update_terminal_record(self, managed: ManagedTerminal, **changes: object) -> None:
-        """Change fields of a terminal in memory, and notify the listeners if anything changed."""
-        updated = replace(managed.row, **changes)  # type: ignore[arg-type]  # the names are those of a row
-        if updated != managed.row:
-            managed.row = updated
-            if self._rows.get(updated.id) is managed:
-                self._notify_listeners("run_changed", updated)
-
-    def _notify_listeners(self, action: str, row: Row) -> None:
-        for listener in tuple(self._listeners):
-            listener(action, row)

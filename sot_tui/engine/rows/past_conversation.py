@@ -87,9 +87,9 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         folder = "" if request.root == row.root else request.root
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
-        row = await rows.change_launch_settings(row.id, past=request.past, **changes) or await rows.restart_agent(
-            row.id, request.asker, request.size
-        )
+        row = await rows.change_launch_settings(
+            row.id, past=request.past, **changes
+        ) or await rows.restarts.restart_agent(row.id, request.asker, request.size)
     if isinstance(row, TerminalRequestRefused):
         return StartRowResult(good=False, sentence=row.sentence, code=row.code)
     return StartRowResult(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.capsule_manager import ManagedTerminal
     from sot_tui.engine.rows.row import Row
+    from sot_tui.engine.rows.row_table import ManagedTerminal
 
 
 class RowAddresses:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.rows.capsule_manager import ManagedTerminal
+    from sot_tui.engine.rows.row_table import ManagedTerminal
     from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 
 

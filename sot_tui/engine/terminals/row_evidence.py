@@ -77,7 +77,7 @@ class TerminalStateTracker:
         self._runs: dict[str, _TrackedAgentProcess] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self.turns = UnfinishedTurnStore(home, environ, blocking)
-        rows.on_connected = self._start_tracking_terminal
+        rows.capsules.on_connected = self._start_tracking_terminal
         rows.on_seen = self._forget_unseen_turn
 
     def _forget_unseen_turn(self, row_id: str) -> None:

@@ -49,8 +49,8 @@ def start_row_manager(comm_home: Path) -> Iterator[RowManagerFactory]:
             blocking=disk.run,
             starting=starts.run,
             log=lambda text, _good: log_lines.append(text),
-            **options,
         )
+        rows.capsules.crash_pauses = options.get("crash_pauses", rows.capsules.crash_pauses)
         rows.log_lines = log_lines  # type: ignore[attr-defined]  # for the tests to read
         if begins:
             await rows.start_monitoring()

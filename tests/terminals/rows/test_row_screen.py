@@ -266,7 +266,7 @@ async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_
         await one.type("f12", "a")  # the leave key ends the pause in which typing goes nowhere
         await one.opened.until(lambda: "read x; exit 3" in one.opened.screen_text(), "the command")
         await one.type("escape")
-        assert isinstance(await one.opened.engine.rows.restart_agent(one.row.id), Row)
+        assert isinstance(await one.opened.engine.rows.restarts.restart_agent(one.row.id), Row)
         await one.opened.until(lambda: one.view.snapshot is not None, "it lives again")
         await one.type("enter")
         await one.opened.until(lambda: one.opened.nav.is_typing_into_agent_terminal, "it takes the keys")

@@ -237,7 +237,7 @@ async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_w
 ) -> None:
     """A capsule ends only when its agent's end is on disk: on a full one its row is not removed, and says why."""
     async with start_row_manager() as rows:
-        rows.end_secs = 1.0
+        rows.capsules.end_secs = 1.0
         row = await made(rows, project)
         (draft,) = (f"{path}/run.json.draft" for path in Path(folder_of(row), "voyages").iterdir())
         os.mkdir(draft)
@@ -255,7 +255,7 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
-        rows.end_secs = 1.0
+        rows.capsules.end_secs = 1.0
         row = await made(rows, project)
         lock = Path(folder_of(row), "supervisor.lock")
         lock.unlink()
@@ -284,7 +284,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(
         assert refused == TerminalRequestRefused(
             "capsule_not_ready", "capsule row not ready (phase: ended_no_respawn)", (("phase", "ended_no_respawn"),)
         )
-        again = await rows.restart_agent("api")
+        again = await rows.restarts.restart_agent("api")
         assert isinstance(again, Row)
         assert again.ended == ""
         await runs_anew(rows, row.run)
@@ -306,7 +306,7 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
             assert not [words for words in rows.log_lines if "has ended" in words]  # type: ignore[attr-defined]  # as above
     async with start_row_manager() as rows:
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
-        assert isinstance(await rows.restart_agent("api"), Row)
+        assert isinstance(await rows.restarts.restart_agent("api"), Row)
         await runs_anew(rows, row.run)
         await rows.screens.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
@@ -370,13 +370,13 @@ async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_ag
     """A box that has no thread left, say: the row's watch goes on, and nobody has to find out by its silence."""
     async with start_row_manager(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
         row = await made(rows, project)
-        start = rows._starting
+        start = rows.capsules._starting
 
         async def fails_once(_work: object) -> None:
-            rows._starting = start
+            rows.capsules._starting = start
             raise RuntimeError("can't start new thread")
 
-        rows._starting = fails_once  # type: ignore[assignment]
+        rows.capsules._starting = fails_once  # type: ignore[assignment]
         (capsule,) = capsules(row)
         os.kill(capsule, signal.SIGKILL)
         await runs_anew(rows, row.run)

@@ -1,0 +1,108 @@
+"""Starts the agent of an existing terminal (row) again: as it was, under another account, or as another agent."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.engine.command_types.rows import ResumeCommandLine
+from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.row import (
+    FINAL_PHASES,
+    Row,
+    TerminalPhase,
+    TerminalRequestRefused,
+    build_unknown_terminal_refusal,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.capsule_manager import CapsuleManager
+    from sot_tui.engine.rows.row_table import RowTable
+
+
+class RowRestarts:
+    def __init__(self, home: CommHome, table: RowTable, capsules: CapsuleManager, blocking: ThreadRunner) -> None:
+        self._home, self._table, self._capsules, self._blocking = home, table, capsules, blocking
+
+    async def restart_agent(
+        self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None
+    ) -> Row | TerminalRequestRefused:
+        """Restart an agent in its previous conversation, with the environment of process `caller_pid`."""
+        if (managed := self._table.find(key)) is None:
+            return build_unknown_terminal_refusal(key)
+        async with managed.lock:
+            phase = managed.row.phase
+            if phase not in FINAL_PHASES and phase is not TerminalPhase.STOPPED:
+                return TerminalRequestRefused(
+                    "capsule_not_ready", f"agent '{managed.row.slug}' has not ended (phase: {phase.value})"
+                )
+            managed.crashes.clear()
+            managed.environ, managed.size = (
+                await self._capsules.resolve_agent_environment(caller_pid),
+                size or managed.size,
+            )
+            refused = await self._capsules.start_capsule(managed, resumes=bool(managed.row.run))
+        return refused or managed.row
+
+    async def change_account(
+        self, key: str, account: str, caller_pid: int, copy_conversation: Callable[[Mapping[str, str]], None]
+    ) -> TerminalRequestRefused | None:
+        """Stop an agent, copy its conversation to another account, and resume it there.
+
+        If copying or saving fails, the agent is resumed under its old account.
+        """
+        managed, refused = self._table.find(key), None
+        if managed is None:
+            return build_unknown_terminal_refusal(key)
+        async with managed.lock:
+            if managed.row.id not in self._table.by_id:
+                return build_unknown_terminal_refusal(key)
+            if stop_error := await self._capsules.stop_agent_and_verify_exit(managed, "moved to another account"):
+                return TerminalRequestRefused(
+                    "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
+                )
+            managed.environ = await self._capsules.resolve_agent_environment(caller_pid)
+            try:
+                await self._blocking(partial(copy_conversation, managed.environ))
+                await self._table.save_changes(managed, account=account)
+            except OSError as error:
+                refused = TerminalRequestRefused(
+                    "persist_failed", f"{managed.row.label} keeps its account: {error.strerror or error}"
+                )
+            return await self._capsules.start_capsule(managed, resumes=True) or refused
+
+    async def replace_agent(
+        self, key: str, changes: Mapping[str, Any], caller_pid: int, *, resumes: bool
+    ) -> TerminalRequestRefused | None:
+        """Stop what runs in a terminal, save other launch settings, and start the agent that they name."""
+        if (managed := self._table.find(key)) is None:
+            return build_unknown_terminal_refusal(key)
+        async with managed.lock:
+            if managed.row.id not in self._table.by_id:
+                return build_unknown_terminal_refusal(key)
+            if stop_error := await self._capsules.stop_agent_and_verify_exit(managed, "handed over"):
+                return TerminalRequestRefused("capsule_end_not_reached", stop_error)
+            try:
+                await self._table.save_changes(managed, **changes)
+            except OSError as error:
+                return TerminalRequestRefused("persist_failed", f"the terminal could not be saved: {error.strerror}")
+            notify_test_of_race_point("row.replaced")
+            managed.crashes.clear()
+            managed.environ = await self._capsules.resolve_agent_environment(caller_pid)
+            return await self._capsules.start_capsule(managed, resumes=resumes)
+
+    async def build_resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
+        """Return the command that would resume an agent, for display, or an error message."""
+        if (managed := self._table.find(key)) is None:
+            return ResumeCommandLine("", build_unknown_terminal_refusal(key).sentence)
+        row, environ = managed.row, await self._capsules.resolve_agent_environment(caller_pid)
+        plan = partial(launch.plan_launch, self._home, row, environ, self._capsules.engine_info, resumes=bool(row.run))
+        try:
+            return ResumeCommandLine((await self._blocking(plan)).display_command)
+        except launch.AgentUnavailable as error:
+            return ResumeCommandLine("", str(error))
