@@ -528,7 +528,11 @@ _ACTIONS = (
     UserAction(KeyContext.DRAFTS, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.CONFIRM, "confirm", ("y",), "", "Yes: press the button after Cancel."),
     UserAction(
-        KeyContext.CONFIRM, "confirm_alternative", ("A",), "", "Press the third button, such as End and remove."
+        KeyContext.CONFIRM,
+        "confirm_alternative",
+        ("A",),
+        "",
+        "Press the third button, as the letter in its label does.",
     ),
     UserAction(
         KeyContext.CONFIRM,

@@ -124,6 +124,10 @@ def format_shortest_key(name: str, context: KeyContext) -> str:
     return min(map(format_key, _keymap.get_keys(find_action(context, name))), key=len, default="")
 
 
+def is_rebound(name: str, context: KeyContext) -> bool:
+    return (context, name) in _keymap.changes
+
+
 def find_action_name_for_character(character: str, context: KeyContext) -> str | None:
     """Return the name of the action that a typed character runs in a context, or None if it runs none."""
     key = "space" if character == " " else character

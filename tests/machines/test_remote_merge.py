@@ -71,7 +71,7 @@ async def test_dialog_when_projects_on_two_machines_prefer_pull_requests_then_it
     put_entries(comm_home, web={"root": str(folder), "state": "idle"})
     async with dashboard(comm_home) as opened:
         await plan_merge_on_both_machines(opened)
-        expected = ("● merge", "○ pull request", "Once you confirm, the plan for", "Merge (y)")
+        expected = ("● merge", "○ pull request", "Once you confirm, the plan for", "Yes, merge (y)")
         await opened.until(lambda: all(text in opened.screen_text() for text in expected))
 
 
@@ -85,13 +85,13 @@ async def test_dialog_when_marked_agents_are_on_two_machines_then_it_says_what_f
 
         await asyncio.to_thread(shell, atlas, f"{SET_UP}cd {folder}{SET_UP}")
         await opened.pilot.press("R")
-        await opened.until(lambda: "Merge (y)" in opened.screen_text())
+        await opened.until(lambda: "Yes, merge (y)" in opened.screen_text())
         is_atlas_first = "On atlas: Merge" in opened.screen_text()
         following = "web on this machine" if is_atlas_first else "api on atlas"
         assert f"Next Once you confirm, the plan for {following}" in " ".join(opened.screen_text().split())
         first_dialog = opened.app.screen
         await opened.pilot.press("y")
-        await opened.until(lambda: opened.app.screen is not first_dialog and "Merge (y)" in opened.screen_text())
+        await opened.until(lambda: opened.app.screen is not first_dialog and "Yes, merge (y)" in opened.screen_text())
         assert ("On atlas: Merge" in opened.screen_text()) != is_atlas_first
         assert "Once you confirm" not in opened.screen_text()
 

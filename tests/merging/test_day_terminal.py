@@ -89,7 +89,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     select("docs")
     terminal.press("M")
     terminal.click("○ squash")
-    terminal.wait_for_text("Squash (y)")
+    terminal.wait_for_text("Yes, squash (y)")
     terminal.press("I")
     terminal.wait_for_text("refs/sot-tui/merged/wt/docs")
     terminal.click("Squash", beside="Cancel")
@@ -104,7 +104,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
     terminal.wait_for_text("1 inactive")
     terminal.press("M")
-    terminal.wait_for_text("Merge (y)")
+    terminal.wait_for_text("Yes, merge (y)")
     terminal.press("Right", "Enter")
     merged("tax", "Merged")
 

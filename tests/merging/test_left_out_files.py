@@ -31,13 +31,13 @@ async def test_dialog_when_the_check_fails_without_a_file_then_it_says_how_to_in
     async with joined_dashboard(comm_home, size) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await sees(opened, "● leave out", "Merge (y)")
+        await sees(opened, "● leave out", "Yes, merge (y)")
         await opened.pilot.press("y")
         expected = f"{FAILURE}. To include uncommitted files, press S"
         await opened.until(lambda: " ".join(opened.widget_text("#merge-result").split()) == expected)
-        await sees(opened, "pay.txt", "Retry (y)")
+        await sees(opened, "pay.txt", "Yes, retry (y)")
         await reopen_merge_dialog(opened)
-        await sees(opened, "● leave out", "Merge (y)")  # nothing has changed since the user left it out
+        await sees(opened, "● leave out", "Yes, merge (y)")  # nothing has changed since the user left it out
         await opened.pilot.press("S", "y")
         await opened.until(lambda: opened.app.screen is opened.nav)
     assert project.git("show", "main:pay.txt") == "fixed\n"
@@ -52,9 +52,9 @@ async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await sees(opened, "Merge (y)")
+        await sees(opened, "Yes, merge (y)")
         await opened.pilot.press("y")
-        await sees(opened, "The check failed (exit 1)", "Retry (y)", "Ask it to fix", " 49 ", " 50 ")
+        await sees(opened, "The check failed (exit 1)", "Yes, retry (y)", "Ask it to fix", " 49 ", " 50 ")
         assert "uncommitted" not in opened.widget_text("#merge-result")
 
         project.write(worktree, {"pay.txt": "fixed\n"})
@@ -77,7 +77,7 @@ async def test_dialog_when_the_agent_commits_during_a_failing_check_then_it_poin
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await sees(opened, "Merge (y)")
+        await sees(opened, "Yes, merge (y)")
         await opened.pilot.press("y")
         await sees(opened, "2 commits", "The check failed (exit 1). The plan has changed since", "L shows why it")
         await opened.pilot.press("escape", "L")

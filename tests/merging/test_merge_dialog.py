@@ -17,12 +17,12 @@ async def test_dialog_when_a_check_fails_some_time_after_its_last_line_then_that
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await opened.until(lambda: "Merge (y)" in opened.screen_text())
+        await opened.until(lambda: "Yes, merge (y)" in opened.screen_text())
         await opened.pilot.press("y")
         await opened.until(lambda: " 100 " in opened.screen_text())
         release.touch()
         await opened.until(
-            lambda: all(text in opened.screen_text() for text in ("Ask it to fix", "Retry (y)", " 100 ", "Target"))
+            lambda: all(text in opened.screen_text() for text in ("Ask it to fix", "Yes, retry (y)", " 100 ", "Target"))
         )
 
 
@@ -71,7 +71,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
 
         await opens("true")
         await opened.pilot.press("M")
-        await opened.until(lambda: "Cancel (n) Squash (y)" in " ".join(opened.screen_text().split()))
+        await opened.until(lambda: "Cancel (n) Yes, squash (y)" in " ".join(opened.screen_text().split()))
         await opened.pilot.press("ctrl+s")
         await closed()
         assert opened.app.window_state.last_outcome.sentence.startswith("Squashed wt/a into main")

@@ -101,7 +101,7 @@ async def test_plan_when_a_marked_agent_is_already_queued_then_it_says_so(projec
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await sees(opened, "Merge (y)")
+        await sees(opened, "Yes, merge (y)")
         await opened.pilot.press("y")
         await sees(opened, "Run in background", "Checking")
         await opened.pilot.press("z")
@@ -126,7 +126,7 @@ async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_targ
         await opened.pilot.press("M")
         await sees(opened, "Merge wt/a into main")
         await opened.pilot.press("B", *"rel", "enter")
-        await sees(opened, "Merge wt/a into release", "Cancel (n) Merge (y)")
+        await sees(opened, "Merge wt/a into release", "Cancel (n) Yes, merge (y)")
         await opened.pilot.press("M", "M", "S", "up", "ctrl+u")
         await sees(opened, "Write a commit message")
         await opened.pilot.press(*"Mend it", "ctrl+s")
@@ -135,7 +135,7 @@ async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_targ
         landed = project.tip("release")
 
         await opened.pilot.press("L", "backspace")
-        await sees(opened, "Cancel (n) Undo (y)")
+        await sees(opened, "Cancel (n) Yes, undo (y)")
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: states(opened) == [MergeState.UNDONE])
     assert project.tip("release") == before
@@ -154,7 +154,9 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
             opened.nav.select(name)
             await opened.pilot.press("plus")
         await opened.pilot.press("M")
-        await sees(opened, "Merge 2 branches into main, one after the other", "● commit first", "Cancel (n) Merge (y)")
+        await sees(
+            opened, "Merge 2 branches into main, one after the other", "● commit first", "Cancel (n) Yes, merge (y)"
+        )
         await opened.pilot.press("S")
         await sees(opened, "Merge 1 of 2 branches into main", "Uncommitted ● leave out", "Adds 1 commit to main")
         assert "one after the other" not in opened.screen_text()
@@ -165,7 +167,7 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
         await opened.pilot.press("ctrl+s")
         await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
         await opened.pilot.press("up", "backspace")
-        await sees(opened, "by you", "Cancel (n) Undo (y)")
+        await sees(opened, "by you", "Cancel (n) Yes, undo (y)")
         await opened.pilot.press("right", "enter")
         await sees(opened, "1 undone", "Try again: it failed before the merge of wt/a was undone")
         assert not any(merge.has_fix_prompt for merge in opened.fleet.merges.values())

@@ -101,7 +101,7 @@ async def test_dialog_when_declined_then_it_is_not_asked_again_but_can_be_opened
         await press("A", until="Check Not set")
         await press("escape", "M", until="Check Not set")
         await press("equals_sign", until="like this?")
-        await press("down", "down", "down", *" -s", "ctrl+s", until="Merge (y)")
+        await press("down", "down", "down", *" -s", "ctrl+s", until="Yes, merge (y)")
         assert shop.git("config", "sot-tui.check") == "make test -s\n"
         await press(until="exist only there: .env.mine")
         await press("up", "right", until="For good, the ignored .env.mine")
@@ -118,7 +118,12 @@ async def test_dialog_when_a_teardown_cannot_be_shown_whole_then_it_is_neither_a
     project.agent("a")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
-        for key, text in (("M", "like this?"), ("ctrl+s", "too long"), ("A", "Merge (y)"), ("ctrl+s", "not approved")):
+        for key, text in (
+            ("M", "like this?"),
+            ("ctrl+s", "too long"),
+            ("A", "Yes, merge (y)"),
+            ("ctrl+s", "not approved"),
+        ):
             await opened.pilot.press(key)
             await opened.until(lambda text=text: text in opened.screen_text(), text)
         await opened.until(lambda: opened.app.screen is opened.nav)

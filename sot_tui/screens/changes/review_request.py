@@ -8,7 +8,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.reviewers import NO_REVIEWER, rank_reviewers
 from sot_tui.engine.client import CancelReview, ListFolders, RequestReview
 from sot_tui.fleet.status.reviews import AFTER_CHECK, NO_REVIEW
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -41,6 +41,6 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
         ("Findings", f"Arrive as draft comments.{replaces}"),
     )
     names = (reviewer.name for reviewer in reviewers)
-    dialog = ConfirmDialog(machine, f"Who should review {line.name}?", facts, *names)
+    dialog = ChoiceDialog(machine, f"Who should review {line.name}?", facts, *names)
     if choice := await screen.push_screen_and_await_result(dialog):
         machine.show_command_result(await machine.client.run_command(RequestReview(folder, reviewers[choice - 1].key)))

@@ -33,7 +33,7 @@ from sot_tui.screens.changes.folding import DiffFolding
 from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
 from sot_tui.screens.changes.review_request import request_or_cancel_review
 from sot_tui.screens.changes.search import DiffSearchBar
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.merging.opening import open_merge_dialog
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.text_box.attaching import Destination
@@ -507,7 +507,7 @@ class ChangesScreen(BaseScreen[None]):
         if comment.is_undecided:
             self._findings.drop(comment)
         elif await self.push_screen_and_await_result(
-            ConfirmDialog(self.window_state, "Delete this comment?", (("Comment", comment.text),), "Delete")
+            ConfirmDialog(self.window_state, "Delete this comment?", (("Comment", comment.text),), Dangerous("Delete"))
         ):
             self.comments.delete_comment(comment)
             self._show_comments()

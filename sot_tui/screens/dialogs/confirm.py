@@ -16,16 +16,21 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_k
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
+    from textual.widgets.button import ButtonVariant
 
     from sot_tui.screens.window_state import WindowState
 
 DISCARD = 3
-_MAX_WIDTH = 72
-"""Maximum width of the dialog; must match the style sheet."""
 _MAX_LINES = 4
 """Maximum number of lines for each listed consequence."""
 _FRAME_ROWS = 8
 """Rows of the top bar, the border, the buttons, the key hints and the blank lines between them."""
+
+
+class Dangerous(str):
+    """A verb that destroys something, or widens what an agent may do. Its button is red."""
+
+    __slots__ = ()
 
 
 class ConfirmDialog(YesNoDialog[int]):
@@ -33,6 +38,8 @@ class ConfirmDialog(YesNoDialog[int]):
 
     WHERE = KeyContext.CONFIRM
     AUTO_FOCUS = "#confirm-no"
+    MAX_WIDTH = 76
+    NUMBERED = False
     EXTRA_ROWS = 0
     """Rows that a subclass needs for its own widgets."""
 
@@ -56,7 +63,7 @@ class ConfirmDialog(YesNoDialog[int]):
         self._focus_confirm, self._offers_discard = focus_confirm, offers_discard
 
     def compose(self) -> ComposeResult:
-        with Vertical(id="confirm"):
+        with Vertical(id="confirm", classes="dangerous" * isinstance(self._verb, Dangerous)):
             yield show.SanitizedTextWidget(show.make_sanitized_content(self._question, "b"), id="confirm-question")
             with VerticalScroll(id="confirm-body", can_focus=False):
                 yield show.SanitizedTextWidget(id="confirm-lines")
@@ -65,15 +72,16 @@ class ConfirmDialog(YesNoDialog[int]):
             ) as buttons:
                 buttons.set_class(bool(self._other_verb) and self._offers_discard, "four", update=False)
                 yield ConfirmationButton("Cancel", "back", id="confirm-no")
-                yield ConfirmationButton(self._verb, "confirm", id="confirm-yes", variant="error")
-                yield from self._compose_other_buttons()
+                yield self._make_button(self._verb, "confirm", "confirm-yes", 1)
+                if self._other_verb:
+                    yield self._make_button(self._other_verb, "confirm_alternative", "confirm-other", 2)
+                if self._offers_discard:
+                    yield ConfirmationButton("Discard", "discard", id="confirm-discard", variant="error")
             yield KeyHintLine(KeyContext.CONFIRM)
 
-    def _compose_other_buttons(self) -> ComposeResult:
-        if self._other_verb:
-            yield ConfirmationButton(self._other_verb, "confirm_alternative", id="confirm-other", variant="error")
-        if self._offers_discard:
-            yield ConfirmationButton("Discard", "discard", id="confirm-discard", variant="error")
+    def _make_button(self, verb: str, action_name: str, name: str, choice: int) -> ConfirmationButton:
+        variant: ButtonVariant = "error" if isinstance(verb, Dangerous) else "primary" if choice == 1 else "default"
+        return ConfirmationButton(verb, action_name, id=name, variant=variant, number=choice * self.NUMBERED)
 
     def on_mount(self) -> None:
         self.on_resize()
@@ -82,7 +90,7 @@ class ConfirmDialog(YesNoDialog[int]):
 
     def on_resize(self) -> None:
         """Wrap the consequences. If they are too long they scroll, so that the buttons stay visible."""
-        width = self.usable_width(_MAX_WIDTH)
+        width = self.usable_width(self.MAX_WIDTH)
         question_rows = len(list(show.wrap_text(show.sanitize(self._question), width)))
         room = max(2, self.app.size.height - _FRAME_ROWS - question_rows - self.EXTRA_ROWS)
         text = self._format_consequences(width)
@@ -147,3 +155,9 @@ class ConfirmDialog(YesNoDialog[int]):
     def action_press_button(self) -> None:
         if isinstance(self.focused, Button):
             self.focused.press()
+
+
+class ChoiceDialog(ConfirmDialog):
+    """A choice between two equal ways, rather than a yes or no. Its buttons are numbered."""
+
+    NUMBERED = True

@@ -1,4 +1,7 @@
-"""Shared behavior of confirmation dialogs: `y` and `n`, buttons that show those keys, and arrow key navigation.
+"""Shared behavior of confirmation dialogs: buttons that show their keys, and arrow key navigation.
+
+A button's key is a letter of its label, or its number: `Cancel (n)`, `Yes, end (y)`, `End and remove (R)`, `Codex (2)`.
+The main button has the variant `primary`, and only a button that destroys something has `error`.
 
 The user may type text meant for an agent while the agent list has focus. An `x` or `M` in that text opens a
 confirmation, and a later `y` would accept it. So `y` confirms only if it looks like an answer, not part of a word.
@@ -9,7 +12,9 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, TypeVar
 
+from textual import on
 from textual.content import Content
+from textual.events import Key
 from textual.widgets import Button
 
 from sot_tui.screens import actions
@@ -18,10 +23,13 @@ from sot_tui.screens.requests import guards
 from sot_tui.screens.requests.guards import PAUSE_SECS
 
 if TYPE_CHECKING:
-    from textual.events import Key, Show
+    from collections.abc import Sequence
+
+    from textual.events import Show
     from textual.timer import Timer
     from textual.widgets.button import ButtonVariant
 
+    from sot_tui.screens.actions import KeyContext
     from sot_tui.screens.window_state import WindowState
 
 T = TypeVar("T")
@@ -34,11 +42,22 @@ _BUTTON_GAP_CELLS = 3
 
 
 class ConfirmationButton(Button):
-    """The button for one of a dialog's actions. Its label ends in the action's key, as in `Cancel (n)`."""
+    """The button for one of a dialog's actions. Its label ends in its key, as in `Cancel (n)`."""
 
-    def __init__(self, text: str, action_name: str, *, id: str, variant: ButtonVariant = "default") -> None:  # noqa: A002  (Textual's name)
+    def __init__(
+        self,
+        text: str,
+        action_name: str,
+        *,
+        id: str,  # noqa: A002  (Textual's name)
+        variant: ButtonVariant = "default",
+        number: int = 0,
+    ) -> None:
+        """`number` is its key, for a choice among equals."""
         super().__init__(Content(text), variant, id=id, compact=True)
-        self._text, self.action_name = text, action_name
+        self.text, self.action_name, self._number = text, action_name, number
+        self.key = ""
+        """The key that its label shows. The action's own keys work too."""
         self.shown_at = math.inf
         """When the button last appeared, by the monotonic clock."""
 
@@ -49,31 +68,46 @@ class ConfirmationButton(Button):
         self.shown_at = math.inf
 
     def set_text(self, text: str) -> None:
-        self._text = text
-        self.update_label()
+        self.text = text
+        if self.is_attached:
+            self.on_mount()
 
-    def update_label(self) -> None:
-        """Show the action's current key in the label.
+    def on_mount(self) -> None:
+        if isinstance(self.screen, YesNoDialog):
+            self.screen.update_button_labels()
 
-        While a text field has focus, a letter key would be typed into it. The key is then replaced by padding, so that
-        the buttons do not move.
-        """
-        screen = self.screen if self.is_attached else None
-        if not isinstance(screen, Dialog):
-            return  # the dialog is closing
-        key = actions.format_shortest_key(self.action_name, screen.WHERE)
-        label = f"{self._text} ({key})" if key else self._text
-        if len(key) == 1 and screen.is_text_field_focused:
-            label = self._text.center(len(label))
-        if str(self.label) != label:
-            self.label = Content(label)
-            self.refresh(layout=True)
+    def choose_key(self, where: KeyContext, earlier: Sequence[ConfirmationButton]) -> None:
+        """Choose a key that fits the label, and that neither an action nor an `earlier` button has."""
+        self.key = actions.format_shortest_key(self.action_name, where)
+        if not self.key or actions.is_rebound(self.action_name, where):
+            return
+        # A capital, because doubled letters are common in stray text, and a second press passes the guard.
+        shared = {"and", *(word for button in earlier for word in button.text.lower().split())}
+        words = sorted(self.text.lower().split(), key=shared.__contains__)
+        candidates = [word[0].upper() for word in words] + list("".join(words).upper())
+        if self._number:
+            candidates = [str(self._number)]
+        elif self.action_name in {"back", "confirm"} or self.key == candidates[0].lower():
+            return
+        taken = {button.key for button in earlier}
+        for key in candidates:
+            is_free = actions.find_action_name_for_character(key, where) in {None, self.action_name}
+            if is_free and key.isalnum() and key.isascii() and key not in taken:
+                self.key = key
+                return
 
-    on_mount = update_label
+    def format_label(self, *, short: bool) -> str:
+        text = self.text
+        if self.key == "y" and self.action_name == "confirm":
+            text = "Yes" if short else f"Yes, {text[:1].lower()}{text[1:]}"
+        return f"{text} ({self.key})" if self.key else text
 
 
 class YesNoDialog(Dialog[T]):
     """Base class of every dialog that asks for confirmation. It needs a `ConfirmationButton` for `confirm`."""
+
+    MAX_WIDTH = 90
+    """Must match the style sheet."""
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
@@ -91,10 +125,24 @@ class YesNoDialog(Dialog[T]):
             self._ask_to_press_again()
         if event.is_printable and event.character and not self.is_text_field_focused:
             self._letter_at = event.time
-            name = actions.find_action_name_for_character(event.character, self.WHERE)
+            button = self._find_button_with_own_key(event)
+            name = button.action_name if button else actions.find_action_name_for_character(event.character, self.WHERE)
             is_unused = name is None or (name in _CONFIRMING_ACTIONS and self._find_button(name) is None)
             if is_unused or (name not in _CONFIRMING_ACTIONS and event.time - self._stray_text_at < PAUSE_SECS):
                 self._stray_text_at = event.time
+
+    def _find_button_with_own_key(self, event: Key) -> ConfirmationButton | None:
+        """Return the button whose label names this key, unless the table of actions binds that key anyway."""
+        character = event.character
+        if not character or self.is_text_field_focused or actions.find_action_name_for_character(character, self.WHERE):
+            return None
+        return next((button for button in self.query(ConfirmationButton) if button.key == character), None)
+
+    @on(Key)
+    async def _press_button_by_its_own_key(self, event: Key) -> None:
+        if button := self._find_button_with_own_key(event):
+            event.stop()
+            await self.action_act(button.action_name)
 
     def _find_button(self, action_name: str) -> ConfirmationButton | None:
         return next((button for button in self.query(ConfirmationButton) if button.action_name == action_name), None)
@@ -135,9 +183,8 @@ class YesNoDialog(Dialog[T]):
         await super().action_act(self._confirming_action)
 
     def _ask_to_press_again(self) -> None:
-        self._set_border_subtitle(
-            f"Typed ahead? Press {actions.format_shortest_key(self._confirming_action, self.WHERE)} again"
-        )
+        if button := self._find_button(self._confirming_action):
+            self._set_border_subtitle(f"Typed ahead? Press {button.key} again")
 
     def _set_border_subtitle(self, text: str) -> None:
         for frame in self.query("YesNoDialog > Vertical"):
@@ -154,15 +201,31 @@ class YesNoDialog(Dialog[T]):
         return (name != "confirm" or self.is_text_field_focused) and super().should_show_key_hint(name)
 
     def update_key_hint_line(self) -> None:
-        """Update the key hints and the keys in the button labels. Remove the buttons' padding if they do not fit."""
         super().update_key_hint_line()
-        keyed = list(self.query(ConfirmationButton)) if self.is_open else []
-        for button in keyed:
-            button.update_label()
+        self.update_button_labels()
+
+    def update_button_labels(self) -> None:
+        """Show each button's key. If the buttons do not fit, drop their padding and the verb after "Yes".
+
+        While a text field has focus, a letter would be typed into it. The key is then replaced by padding, so that the
+        buttons do not move.
+        """
+        keyed = list(self.query(ConfirmationButton))
+        for at, button in enumerate(keyed):
+            button.choose_key(self.WHERE, keyed[:at])
         row = [button for button in (keyed[0], *keyed[0].siblings) if isinstance(button, Button)] if keyed else []
-        cells = sum(len(str(button.label)) + _BUTTON_GAP_CELLS for button in row if button.display)
-        for other in row:
-            other.styles.line_pad = int(cells <= self.usable_width(self.app.size.width))
+        labels = {button: str(button.label) for button in row} | {one: one.format_label(short=False) for one in keyed}
+        shown = [label for button, label in labels.items() if button.display]
+        fits = sum(len(label) + _BUTTON_GAP_CELLS for label in shown) <= self.usable_width(self.MAX_WIDTH)
+        for button in row:
+            button.styles.line_pad = int(fits)
+        for button in keyed:
+            label = button.format_label(short=not fits)
+            if len(button.key) == 1 and self.is_text_field_focused:
+                label = button.text.center(len(label))
+            if str(button.label) != label:
+                button.label = Content(label)
+                button.refresh(layout=True)
 
     def action_previous_button(self) -> None:
         self.focus_previous("Button")

@@ -16,7 +16,7 @@ from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindAlternat
 from sot_tui.fleet import explanation
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog, Dangerous
 from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
 
 if TYPE_CHECKING:
@@ -55,8 +55,13 @@ async def resume_conversation(
             ("Resume", "Close it there first, or two agents will write to one conversation."),
         )
         choice = await screen.push_screen_and_await_result(
-            ConfirmDialog(
-                screen.window_state, "It is still open elsewhere", lines, "Fork", "Resume", focus_confirm=True
+            ChoiceDialog(
+                screen.window_state,
+                "It is still open elsewhere",
+                lines,
+                "Fork",
+                "Resume",
+                focus_confirm=True,
             )
         )
         if not choice:
@@ -184,10 +189,19 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
     )
     options = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
-        ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),
+        (
+            Dangerous("Replace"),
+            f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted.",
+        ),
     )[not can_branch :]
     question = f"Agent {name} is already running in this folder"
     choice = await screen.push_screen_and_await_result(
-        ConfirmDialog(screen.window_state, question, options, *(verb for verb, _ in options), focus_confirm=can_branch)
+        ChoiceDialog(
+            screen.window_state,
+            question,
+            options,
+            *(verb for verb, _ in options),
+            focus_confirm=can_branch,
+        )
     )
     return choice + (not can_branch) if choice else 0

@@ -221,14 +221,15 @@ class QuestionAnswerer:
     async def _ask_user_to_confirm_answer(
         self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
     ) -> bool:
-        from sot_tui.screens.dialogs.confirm import ConfirmDialog  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous  # noqa: PLC0415  (not in the first frame)
 
         window_state, opened_at = self._window_state.machine_state_for_entry(line), monotonic()
         text = answer.confirmation
         title, verb, effect = text.question.format(line.name), text.verb, text.effect
         about = question.request.title or wording.format_agent_summary(window_state.fleet, line, window_state.now())
         facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
-        if not await self._screen.push_screen_and_await_result(ConfirmDialog(window_state, title, facts, verb)):
+        dialog = ConfirmDialog(window_state, title, facts, Dangerous(verb))
+        if not await self._screen.push_screen_and_await_result(dialog):
             return False
         if window_state.was_last_input_a_click and guards.is_too_soon_to_answer(
             window_state, opened_at

@@ -25,7 +25,7 @@ from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_pro
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
-from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog
+from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog, Dangerous
 from sot_tui.screens.list import wording
 
 if TYPE_CHECKING:
@@ -83,18 +83,26 @@ async def end_agents(
     skipped = [("Skipped", reason) for reason in map(why_not, entries) if reason]
     if not agents:
         return
-    verbs: tuple[str, ...] = ("End", "End and remove") if any(agent.is_running for agent in agents) else ("Remove",)
+    is_running = any(agent.is_running for agent in agents)
+    verbs: tuple[str, ...] = (Dangerous("End"), Dangerous("End and remove")) if is_running else ("Remove",)
     worktree = None if agents[1:] else agents[0].own_worktree
     discard = await _plan_discard(agents[0], worktree) if worktree else None
     can_discard = discard is not None and not discard.blocker
     if can_discard:
-        verbs = (*verbs[:-1], "Remove")  # four buttons must fit in a narrow window
+        verbs = (
+            *verbs[:-1],
+            Dangerous("Remove") if is_running else "Remove",
+        )  # four buttons must fit in a narrow window
     if agents[1:]:
         subject, facts = f"{len(agents)} marked agents", _describe_ending_several_agents(agents)
     else:
         subject, facts = agents[0].entry.label.name_and_title, _describe_ending_one_agent(agents[0], discard)
     dialog = ConfirmDialog(
-        window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs, offers_discard=can_discard
+        window_state,
+        f"{verbs[0]} {subject}?",
+        (*facts, *skipped),
+        *verbs,
+        offers_discard=can_discard,
     )
     choice = await screen.push_screen_and_await_result(dialog)
     if worktree and discard and choice == DISCARD:

@@ -15,7 +15,7 @@ from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.messages import compose, message_list
 from sot_tui.screens.messages.drafts import format_address
 from sot_tui.screens.prompts.agent_picker import AgentPicker
@@ -252,7 +252,10 @@ class DraftsScreen(BaseScreen[None]):
         )
         if await self.push_screen_and_await_result(
             ConfirmDialog(
-                self.window_state, f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?", lines, "Delete"
+                self.window_state,
+                f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?",
+                lines,
+                Dangerous("Delete"),
             )
         ):
             await self.window_state.drafts.delete(draft)

@@ -21,7 +21,7 @@ from sot_tui.fleet.values import NO_QUEUE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.box import PromptBox
 from sot_tui.screens.prompts.recipients import find_destination, find_recipient_entry
@@ -272,7 +272,7 @@ class PromptQueueDialog(Dialog[None]):
     async def _confirm_and_remove_prompt(self, prompt: QueuedPrompt) -> None:
         lines = (("For", self._agent_name), ("Text", " ".join(prompt.text.split())))
         if await self.push_screen_and_await_result(
-            ConfirmDialog(self.window_state, "Remove this prompt from the queue?", lines, "Remove")
+            ConfirmDialog(self.window_state, "Remove this prompt from the queue?", lines, Dangerous("Remove"))
         ):
             self.window_state.show_success_or_error(
                 await self.window_state.client.run_command(RemovePrompt(prompt.id)), "Removed the prompt"

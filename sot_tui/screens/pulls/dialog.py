@@ -107,7 +107,7 @@ class PullRequestDialog(YesNoDialog[None]):
             with Horizontal(classes="pull-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="pull-back")
                 yield ConfirmationButton("Push", "confirm", id="pull-confirm", variant="primary")
-                yield Button(Content("Ask agent"), id="pull-reply", compact=True)
+                yield ConfirmationButton("Ask agent", "reply", id="pull-reply")
             yield KeyHintLine(KeyContext.PULL_REQUEST)
 
     def on_mount(self) -> None:

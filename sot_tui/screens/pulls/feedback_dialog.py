@@ -53,7 +53,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
             yield show.SanitizedTextWidget(Content.styled("Asking GitHub …", "$second"), id="feedback-status")
             with Horizontal(classes="pull-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="feedback-back")
-                yield Button(Content("Mark seen"), id="feedback-mark_seen", compact=True)
+                yield ConfirmationButton("Mark seen", "mark_seen", id="feedback-mark_seen")
                 yield ConfirmationButton("Send", "confirm", id="feedback-confirm", variant="primary")
             yield KeyHintLine(KeyContext.FEEDBACK)
 

@@ -32,6 +32,7 @@ _TRUST_HOOKS = AnswerConfirmation("trusts the hooks")
 _BY_HEADING = {
     "Folder access": _TRUST_FOLDER,
     "Trust this folder?": _TRUST_FOLDER,
+    "Trust this repository": _TRUST_FOLDER,
     "Accessing workspace": _TRUST_FOLDER,
     "Confirm folder trust": _TRUST_FOLDER,
     "Do you trust the files in this folder": _TRUST_FOLDER,
@@ -47,7 +48,7 @@ def describe_lasting_answer(dialog_lines: tuple[str, ...], label: str) -> Answer
 
     A command quoted in a permission dialog can imitate a heading, so the answer's label must fit too.
     """
-    if label == "Yes, I trust this folder":  # in a low terminal, its heading has scrolled away
+    if re.match(r"Yes, (I )?trust this (folder|repository)\b", label):  # in a low terminal, no heading is visible
         return _TRUST_FOLDER
     if not _TRUSTING_LABEL.match(label.partition("\n")[0]):
         return ALLOW_LATER_REQUESTS

@@ -70,7 +70,7 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
         "a heartbeat",
     )
     terminal.until(lambda: terminal.has_text("another writer cleared it"), "the dialog says who was first")
-    terminal.until(lambda: not terminal.has_text("Clear lock (y)"), "it is gone")
+    terminal.until(lambda: not terminal.has_text("Yes, clear lock (y)"), "it is gone")
     terminal.press("Enter")
     terminal.until(lambda: not terminal.has_text("another writer cleared it"), "the dialog is closed")
 

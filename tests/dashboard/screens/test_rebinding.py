@@ -101,7 +101,7 @@ async def test_confirmation_when_answered_by_one_key_then_only_y_confirms(comm_h
     async with joined_dashboard(comm_home) as opened:
         choices = []
         await opened.app.push_screen(ConfirmDialog(opened.app.window_state, "?", (("a", "b"),), "Do"), choices.append)
-        await opened.until(lambda: "Do (y)" in opened.screen_text())
+        await opened.until(lambda: "Yes, do (y)" in opened.screen_text())
         await opened.pilot.press(key)
         await opened.until(lambda: choices == [choice])
 

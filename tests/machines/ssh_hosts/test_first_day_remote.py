@@ -246,7 +246,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     screen.wait_for_text("made")
     screen.press("Escape")
     screen.wait_for_text(REPLY)
-    link.send_despite_cuts(choose_merge, "C-s", retry=lambda: screen.wait_for_text("Merge (y)"))
+    link.send_despite_cuts(choose_merge, "C-s", retry=lambda: screen.wait_for_text("Yes, merge (y)"))
     screen.until((server.project / "one").exists, "the work is merged")
     assert (server.project / "one").read_text() == "made\n", "the command was allowed once"
     assert git(server, "log", "--format=%s", "--", "one").splitlines() == ["One"]

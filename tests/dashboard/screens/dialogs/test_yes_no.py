@@ -9,7 +9,7 @@ from sot_tui.keys.keymap import Keymap
 from sot_tui.keys.table import TABLE, find_action
 from sot_tui.screens import actions
 from sot_tui.screens.dialogs import yes_no
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
 from sot_tui.screens.terminal import question
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK
 from tests.support.screens.merge_scene import MergeScene
@@ -50,7 +50,7 @@ async def test_y_when_part_of_a_word_then_nothing_is_confirmed(text, monkeypatch
     monkeypatch.setattr(yes_no, "NEXT_LETTER_SECS", 3600.0)
     async with open_scene({"api": "o"}, (80, 24)) as one:
         await press(one, "x")
-        await one.until(lambda: "End (y)" in one.screen_text())
+        await one.until(lambda: "Yes, end (y)" in one.screen_text())
         await press(one, *text)
         assert "Typed ahead?" in one.screen_text()
         assert one.app.screen._delayed_yes is None
@@ -63,7 +63,7 @@ async def test_lock_when_confirmed_in_any_way_then_it_is_cleared(keys):
     scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
     async with open_scene(scene, (50, 20)) as one:
         await press(one, "ctrl+r")
-        await one.until(lambda: "Cancel (n) Clear lock (y)" in " ".join(one.screen_text().split()))
+        await one.until(lambda: "Cancel (n) Yes, clear lock (y)" in " ".join(one.screen_text().split()))
         await press(one, *keys)
         await one.until(lambda: scene.commands_of_type(ClearStaleRegistryLock))
 
@@ -71,7 +71,7 @@ async def test_lock_when_confirmed_in_any_way_then_it_is_cleared(keys):
 async def test_buttons_when_the_keys_are_rebound_then_they_name_the_new_ones():
     async with open_scene({"api": "o"}, (80, 24)) as one:
         await press(one, "x")
-        await one.until(lambda: "End (y)" in one.screen_text())
+        await one.until(lambda: "Yes, end (y)" in one.screen_text())
         actions.set_active_keymap(Keymap({(KeyContext.CONFIRM, "confirm"): ("j",)}))
         one.app.screen.redraw_after_keymap_change()
         await one.until(lambda: "End (j)" in one.screen_text())
@@ -83,13 +83,13 @@ async def test_long_confirmation_when_the_window_is_small_then_it_scrolls_and_ke
     async with open_scene({"api": "o"}, (50, 20)) as one:
         lines = tuple(("", f"item {number}.") for number in range(20))
         await one.app.push_screen(ConfirmDialog(one.app.window_state, "Do it?", lines, "Do"))
-        await one.until(lambda: "Do (y)" in one.screen_text() and "↓ more" in one.screen_text())
+        await one.until(lambda: "Yes, do (y)" in one.screen_text() and "↓ more" in one.screen_text())
         assert "item 19." not in one.screen_text()
         await press(one, "pagedown")
         await one.until(lambda: "item 19." in one.screen_text())
 
 
-@pytest.mark.parametrize(("key", "button"), [("M", "Merge (y)"), ("ctrl+r", "Clear lock (y)")])
+@pytest.mark.parametrize(("key", "button"), [("M", "Yes, merge (y)"), ("ctrl+r", "Yes, clear lock (y)")])
 async def test_confirmation_when_a_button_names_its_key_then_no_second_key_is_shown(key, button):
     scene = MergeScene()
     scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
@@ -106,7 +106,7 @@ async def test_merge_dialog_when_opened_then_it_offers_undo_only_if_there_is_a_m
     async with open_scene(scene, (200, 60)) as one:
         await press(one, "M")
         await one.until(
-            lambda: "Merge (y)" in one.screen_text() and not any(w.group == "plan" for w in one.app.workers)
+            lambda: "Yes, merge (y)" in one.screen_text() and not any(w.group == "plan" for w in one.app.workers)
         )
         assert ("undo" in one.widget_text("#keys")) == (not fault)
 
@@ -115,17 +115,46 @@ async def test_third_button_when_its_key_is_pressed_then_it_is_guarded_like_y():
     async with open_scene({"api": "o"}, (50, 20)) as one:
         for event in [Key(letter, letter) for letter in "xA"]:
             one.app.post_message(event)
-        await one.until(lambda: "Typed ahead? Press A again" in one.screen_text())
-        assert "End and remove (A)" in one.screen_text()
+        await one.until(lambda: "Typed ahead? Press R again" in one.screen_text())
+        assert "End and remove (R)" in one.screen_text()
         assert not ended(one)
         await press(one, "A")
         await one.until(lambda: one.engine.commands_of_type(StopAgentTerminal) == [StopAgentTerminal("api", True)])
 
 
+@pytest.mark.parametrize(
+    ("dialog", "verbs", "buttons", "key", "choice"),
+    [
+        (ConfirmDialog, ("End", "End and remove"), "Cancel (n) Yes, end (y) End and remove (R)", "R", 2),
+        (ConfirmDialog, ("Move", "Move all 3"), "Cancel (n) Yes, move (y) Move all 3 (A)", "A", 2),
+        (ConfirmDialog, ("Continue", "Try now"), "Cancel (n) Yes, continue (y) Try now (T)", "A", 2),
+        (ChoiceDialog, ("Claude Code", "Codex"), "Cancel (n) Claude Code (1) Codex (2)", "2", 2),
+        (ChoiceDialog, ("Claude Code", "Codex"), "Cancel (n) Claude Code (1) Codex (2)", "y", 1),
+    ],
+)
+async def test_button_when_shown_then_its_key_is_from_its_label_and_the_old_key_works_too(
+    dialog, verbs, buttons, key, choice
+):
+    async with open_scene({"api": "o"}, (80, 24)) as one:
+        choices = []
+        await one.app.push_screen(dialog(one.app.window_state, "Well?", (("a", "b"),), *verbs), choices.append)
+        await one.until(lambda: buttons in " ".join(one.screen_text().split()))
+        await press(one, key)
+        await one.until(lambda: choices == [choice])
+
+
+@pytest.mark.parametrize(("state", "variant"), [("o", "error"), ("-", "primary")], ids=["running", "ended"])
+async def test_main_button_when_it_destroys_nothing_then_it_is_not_red(state, variant):
+    async with open_scene({"api": state}, (80, 24)) as one:
+        await press(one, "x")
+        await one.until(lambda: "Cancel (n)" in one.screen_text())
+        assert one.app.screen.query_one("#confirm-yes").variant == variant
+
+
 async def test_third_button_when_there_is_none_then_its_key_counts_as_typed_text():
     async with open_scene({"api": "-"}, (80, 24)) as one:
         await press(one, "x")
-        await one.until(lambda: "Remove (y)" in one.screen_text())
+        await one.until(lambda: "Yes, remove (y)" in one.screen_text())
         await press(one, "A", "y")
         assert "Typed ahead? Press y again" in one.screen_text()
         assert not ended(one)

@@ -7,6 +7,7 @@ import pytest
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
+from sot_tui.screens.requests.confirmations import describe_lasting_answer
 from tests.support.screens.scenes import Scene, open_scene, press
 
 NEEDS = {"ask1": "? make", "ask2": "? make", "done1": "+ ok", "done2": "+ ok", "quiet": "o"}
@@ -167,6 +168,11 @@ async def test_trust_takes_one_step_but_another_lasting_answer_under_its_heading
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible and note in opened.screen_text())
         await press(opened, "1")
         await opened.until(lambda: title in opened.screen_text())
+
+
+@pytest.mark.parametrize("yes", ["Yes, trust this repository", "Yes, I trust this repository and my home folder"])
+def test_trust_when_it_is_for_a_repository_then_it_needs_no_second_step(yes):
+    assert not describe_lasting_answer(("Trust this repository?",), yes).question
 
 
 async def test_answer_when_it_refuses_then_the_agent_stays_selected_to_be_told_what_to_do():

@@ -63,7 +63,7 @@ def test_first_merge(user, machine, kind):
     def merge_when_finished():
         sees("Finished")
         screen.press("M")
-        sees("Merge (y)")
+        sees("Yes, merge (y)")
         screen.press("C-s")
 
     screen, (files, install, source, tests) = user.terminal, PROJECTS[kind]
@@ -85,7 +85,7 @@ def test_first_merge(user, machine, kind):
     screen.click("○ a new worktree")
     sees("wt/raise-tax-21")
     screen.press("C-s")
-    sees("Accept (y)")
+    sees("Yes, accept (y)")
     screen.press("C-s")
     merge_when_finished()
     sees("Removed its worktree and branch")

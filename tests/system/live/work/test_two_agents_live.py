@@ -86,7 +86,7 @@ def test_work_when_reviewed_pruned_and_fixed_then_the_fix_is_merged(machine, sta
     agent.wait_for_state("done")
     assert not any(apis[kind].count_in_last_turn(text) for text in ("Rename it", "One bug"))
     terminal.press("M")
-    walk(terminal, ("Merge (y)", "C-s"))
+    walk(terminal, ("Yes, merge (y)", "C-s"))
     until(lambda: git(machine.project, "show", "HEAD:tax.py", check=False) == "rate = 19", terminal.text)
 
 
