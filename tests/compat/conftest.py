@@ -1,8 +1,9 @@
 from tests.answers.conftest import claude
 from tests.compat.release import released
 from tests.compat.release_59f187a import stored
+from tests.compat.release_b0aee30 import night
 from tests.compat.release_b35f239 import old_commands, shop
 from tests.support.machine import machine
 from tests.support.second_machine import other_machines
 
-__all__ = ["claude", "machine", "old_commands", "other_machines", "released", "shop", "stored"]
+__all__ = ["claude", "machine", "night", "old_commands", "other_machines", "released", "shop", "stored"]

@@ -6,8 +6,10 @@ import os
 import re
 import shlex
 import subprocess
+import sysconfig
 import tarfile
 import time
+import venv
 from pathlib import Path
 
 import pytest
@@ -57,6 +59,23 @@ def archive(commit, folder):
     folder.mkdir(exist_ok=True)
     subprocess.run(["tar", "-x", "--exclude=tests", "--exclude=snapshots"], input=result.stdout, cwd=folder, check=True)
     return folder
+
+
+def install(commit, folder):
+    """Install a release with its code in `folder`/source and our libraries, and return its `bin` folder.
+
+    It needs an environment of its own, because capsules and workers ignore PYTHONPATH.
+    """
+    venv.create(folder, symlinks=True)
+    source = archive(commit, folder / "source")
+    (libraries,) = folder.glob("lib/*/site-packages")
+    (libraries / "release.pth").write_text(f"{source}\n{sysconfig.get_path('purelib')}\n")
+    for name, module in (("sot-tui", "cli"), ("sotd", "sotd")):
+        script = folder / "bin" / name
+        script.write_text(f"#!{folder}/bin/python\nfrom sot_tui.{module} import main\nraise SystemExit(main())\n")
+        script.chmod(0o700)
+    assert commit in subprocess.check_output([folder / "bin/sot-tui", "--version"], text=True)
+    return folder / "bin"
 
 
 def run(line, project="Work", stdin_text="", *, both=False, **variables):

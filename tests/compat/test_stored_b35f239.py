@@ -1,17 +1,12 @@
 """What b35f239 stored is all there, and can be worked with."""
 
-import json
 import subprocess
 
+from tests.compat.packed_home import wait_for_agent, wait_for_fleet_field
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import read_agent_start
-from tests.compat.release_b35f239 import COUPONS, DOCS, TAX, wait_for_agent
+from tests.compat.release_b35f239 import COUPONS, DOCS, TAX
 from tests.compat.test_stored_59f187a import installed
-from tests.support.machine import until
-
-
-def wait_for_fleet_field(machine, name):
-    return until(lambda: json.loads(machine.ask("tui.state")["json"]).get(name))["put"]
 
 
 def test_daemon_when_it_opens_the_home_then_agents_resume_with_their_prompts(shop):

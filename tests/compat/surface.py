@@ -1,0 +1,45 @@
+"""Compares the public surface with a release's record in `data/COMMIT/surface.json`.
+
+A test observes a part of the surface as sets of facts. Every recorded fact must still hold; new ones may be added.
+To record a release, copy this folder into an install of it, and run the tests there with RECORD_SURFACE=COMMIT.
+"""
+
+import json
+import os
+import re
+
+from tests.compat.release import DATA, key_paths, run
+from tests.compat.release_59f187a import read_agent_start
+
+
+def find_lost_facts(release, part, observed):
+    record = DATA / release / "surface.json"
+    recorded = json.loads(record.read_text())
+    if os.environ.get("RECORD_SURFACE") == release:
+        recorded[part] = {subject: sorted(facts) for subject, facts in observed.items()}
+        record.write_text(json.dumps(recorded, indent=1, sort_keys=True) + "\n")
+    return [
+        (name, fact) for name, facts in recorded[part].items() for fact in facts if fact not in observed.get(name, ())
+    ]
+
+
+def observe_call(line):
+    """Run a command in the project `shop`, and return its exit code, outcome and JSON keys."""
+    code, output = run(f"sot-tui {line}", "shop")
+    printed = json.loads(output) if "--json" in line else {}
+    outcome = [f"outcome {printed['outcome']}"] if "outcome" in printed else []
+    return {f"exit {code}", *outcome, *key_paths(printed)}
+
+
+def observe_calls_in_order(lines):
+    return {f"{step:02} {line}": observe_call(line) for step, line in enumerate(lines)}
+
+
+def observe_settings(info):
+    """Return each setting's value and source, and the names of the variables, from `info --json`."""
+    observed = {setting["key"]: [f"{setting['source']} {setting['value']!r}"] for setting in info["settings"]}
+    return observed | {"variables": [variable["name"] for variable in info["variables"]]}
+
+
+def observe_agent_variables(machine, folder):
+    return set(re.findall(r"(?m)^SOT\w+", read_agent_start(machine, folder))) - os.environ.keys()
