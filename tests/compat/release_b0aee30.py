@@ -39,7 +39,7 @@ def install_scripted_claude(machine):
 def read_prompts(machine, folder):
     """Return the prompts that the scripted agent in a folder has received."""
     heard = map(json.loads, (machine.home / "heard").read_text().splitlines())
-    return [text for where, text in heard if where == folder]
+    return [text.strip() for where, text in heard if where == folder]
 
 
 def wait_for_merges(machine, **states):
