@@ -160,7 +160,7 @@ def test_preview_names_what_would_stop_the_night_and_stores_nothing(night, machi
 
 
 def test_machine_is_kept_awake_while_a_task_waits_and_not_after_a_kill(night, machine, monkeypatch):
-    script = '#!/bin/sh\nshift 3; touch ~/awake-$1; "$@"; rm -f ~/awake-$1'
+    script = '#!/bin/sh\n[ $1 = --version ] && exec echo systemd 257\nshift 3; touch ~/awake-$1; "$@"; rm -f ~/awake-$1'
     machine.write("tools/systemd-inhibit", script).chmod(0o755)
     monkeypatch.setenv("PATH", f"{machine.home}/tools:{os.environ['PATH']}")
     machine.stop()

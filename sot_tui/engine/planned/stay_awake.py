@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import subprocess
 import sys
+from contextlib import suppress
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
@@ -25,12 +28,32 @@ CHECK_SECS = 5.0
 """How often to check that the program which prevents sleep is still running."""
 LINGER_SECS = 15.0
 """Bridges the gaps between a turn, its check and the next turn."""
-_INHIBIT = ("systemd-inhibit", "--what=sleep", "--who=sot-tui", "--why=Planned tasks remain")
+_SYSTEMD = ("systemd-inhibit", "--what=sleep", "--who=sot-tui", "--why=Planned tasks remain")
+_GNOME = ("gnome-session-inhibit", "--app-id", "sot-tui", "--reason", "Planned tasks remain", "--inhibit", "suspend")
+_SYSTEMD_HEEDS_OWN_LOCK = 257
+"""Before this version, a lock did not stop its own user, and so not their desktop either."""
 
 
 def can_prevent_sleep(environ: Mapping[str, str]) -> bool:
-    """Ask the system, which blocks. Linux refuses without systemd, and often over ssh."""
-    return sys.platform == "darwin" or runner.run_program([*_INHIBIT, "true"], CHECK_SECS, env=environ).code == 0
+    """Return whether our locks are known to keep this machine awake. It asks the system, which blocks."""
+    locks = _list_working_locks(environ) if sys.platform != "darwin" else None
+    if locks is None or _GNOME in locks:
+        return True
+    if _SYSTEMD not in locks or "GNOME" in environ.get("XDG_CURRENT_DESKTOP", ""):
+        return False
+    output = runner.run_and_capture_stdout((_SYSTEMD[0], "--version"), CHECK_SECS, env=environ)
+    version = re.match(r"systemd (\d+)", output)
+    return bool(version and int(version[1]) >= _SYSTEMD_HEEDS_OWN_LOCK)
+
+
+def _list_working_locks(environ: Mapping[str, str]) -> list[tuple[str, ...]]:
+    """Systemd often refuses over ssh. GNOME's idle suspend heeds only its own lock."""
+    locks: list[tuple[str, ...]] = []
+    for lock in (_SYSTEMD, _GNOME):
+        with suppress(OSError):
+            if not runner.run_program([*lock, "true"], CHECK_SECS, env=environ).code:
+                locks.append(lock)
+    return locks
 
 
 class SleepGuard:
@@ -50,8 +73,8 @@ class SleepGuard:
                     await self._changed.wait()
                 if self._is_mac:  # -i lets the display sleep and lock. -w ends it with this process, even after a kill
                     await self._run_while_needed(("caffeinate", "-i", "-w", str(os.getpid())), mark_healthy)
-                elif await core.pool.run(partial(can_prevent_sleep, core.environ)):
-                    await self._run_while_needed((*_INHIBIT, "cat"), mark_healthy)  # it ends with its input
+                elif locks := await core.pool.run(partial(_list_working_locks, core.environ)):
+                    await self._run_while_needed((*chain(*locks), "cat"), mark_healthy)  # it ends with its input
                 else:  # the plan has said so
                     mark_healthy()
                     await asyncio.sleep(60 * CHECK_SECS)
