@@ -46,6 +46,7 @@ _AGENT_TITLES = {
     "doors of": "{}",
     "hooks of": "{} hooks",
     "files of": "{} files",
+    "options of": "{} options",
     "plugin of": "{} plugin",
     "sandbox of": "{} sandbox",
     "answers to": "{} answers",

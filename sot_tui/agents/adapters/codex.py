@@ -5,9 +5,11 @@
 from __future__ import annotations
 
 import os
+import re
 
 from sot_tui.agents import codex
 from sot_tui.agents.adapters.interface import AgentAdapter
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -17,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
 
-QUEUE_SECS = 20.0
+QUEUE_SECS, _PROOF_SECS = 20.0, 3.0
 
 
 class CodexAdapter(AgentAdapter):
@@ -48,6 +50,16 @@ class CodexAdapter(AgentAdapter):
             return False
         argv = [program, "queue", "--thread", session.id, "--message", message]
         return runner.run_program(argv, QUEUE_SECS, env=environ, cwd="/").code == 0
+
+    def prove_deprecated_options(self, environ: Mapping[str, str]) -> str:
+        """Only `-c` sets the PATH of its commands, trusts a worktree for one run, and confines a reviewer."""
+        from sot_tui.base import runner
+
+        argv = (codex.TABLE.program, "-c", "features.hooks=false", "features", "list")
+        result = runner.run_program(argv, _PROOF_SECS, env=environ, cwd=environ["HOME"])
+        if not re.search(rb"(?m)^hooks .* false$", result.stdout):
+            raise RefusedError("it no longer obeys -c, so it cannot be started or review from here. Upgrade sot-tui")
+        return "it still obeys -c"
 
     def has_folder_option(self, arguments: Sequence[str]) -> bool:
         return any(argument.startswith(("-C", "--cd")) for argument in arguments)

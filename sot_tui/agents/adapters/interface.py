@@ -78,6 +78,10 @@ class AgentAdapter:
         """Say when its permission mode waits for the user, as in "asks before…". Empty for never; None if unknown."""
         return None
 
+    def prove_deprecated_options(self, environ: Mapping[str, str]) -> str:
+        """Try the deprecated options that we still need, and describe the result. Raises RefusedError or OSError."""
+        return ""
+
     def has_folder_option(self, arguments: Sequence[str]) -> bool:
         """Return whether the user's arguments name the folder that the agent works in."""
         return False

@@ -15,8 +15,10 @@ import subprocess
 import sys
 import tempfile
 from contextlib import ExitStack, suppress
+from functools import partial
 
 from sot_tui.agents import catalog
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -91,13 +93,18 @@ class SelfTest:
 
     def run_checks(self) -> list[DoctorFinding]:
         """Run the checks in order. A check that depends on a failed one is reported as not tested."""
-        proofs = (
+        proofs: list[tuple[str, str | None, Callable[[], str]]] = [
             ("daemon starts", None, self._check_daemon_starts),
             ("terminal starts", "daemon starts", self._check_terminal_starts),
             ("terminal joins", "terminal starts", self._check_test_agent_gets_address),
             ("gets mail", "terminal joins", self._check_mail_arrives),
             ("detached job", "terminal starts", self._check_orphan_cannot_answer_for_user),
             ("listed once", "terminal starts", self._check_agent_is_listed_once),
+        ]
+        installed = (table for table in catalog.WITH_HOOKS.values() if shutil.which(table.program))
+        proofs += (
+            (f"options of {table.key}", None, partial(get_adapter(table.key).prove_deprecated_options, self._environ))
+            for table in installed
         )
         findings: dict[str, DoctorFinding] = {}
         for name, precondition, prove in proofs:
@@ -111,7 +118,7 @@ class SelfTest:
                 except OSError as error:
                     level, fact = FindingLevel.FAULT, describe_error(error)
             findings[name] = DoctorFinding(level, name, fact)
-        return list(findings.values())
+        return [finding for finding in findings.values() if finding.fact]
 
     def _check_daemon_starts(self) -> str:
         command = services.find_sotd_executable()
