@@ -14,9 +14,10 @@ from contextlib import suppress
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import short_hash
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
@@ -121,8 +122,21 @@ def store_reported_conversation_id(
     if is_valid_conversation_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
             store_conversation_id(home, row_folder, agent, reported)
-            if folder and folder != read_stored_agent_config_folder(home, row_folder, agent):
+            if folder and folder != (earlier := read_stored_agent_config_folder(home, row_folder, agent)):
+                if earlier:
+                    _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}.{short_hash(earlier)}", earlier)
                 _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}", folder)
+
+
+def list_used_config_folders(home: CommHome, environ: Mapping[str, str]) -> set[tuple[str, str]]:
+    """Return each agent and config folder that one of our terminals has had, even a removed one."""
+    from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
+
+    used = set()
+    for path in glob(f"{escape(os.path.dirname(paths.row_folder(environ, 'x')))}/*/{FILE}-folder.*"):
+        with suppress(OSError):
+            used.add((os.path.basename(path).split(".")[1], os.fsdecode(home.disk.read_with_size_limit(path, 8192))))
+    return {(agent, folder) for agent, folder in used if folder.startswith("/") and folder.isprintable()}
 
 
 def find_transcript_files(table: AgentDefinition, folder: str, conversation: str) -> list[str]:

@@ -246,6 +246,10 @@ class AgentDefinition(NamedTuple):
         """Return the agent's config folder for a process with this environment."""
         return environ.get(self.folder_variable) or expand_home(self.folder, environ)
 
+    def default_folder(self, environ: Mapping[str, str]) -> str:
+        """Return the config folder of a session that names no account. Where accounts have names, no shell moves it."""
+        return expand_home(self.folder, environ) if self.accounts else self.config_folder(environ)
+
 
 def expand_home(path: str, environ: Mapping[str, str]) -> str:
     """Expand a leading `~` to the home folder given by `environ`."""

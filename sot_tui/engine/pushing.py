@@ -359,7 +359,10 @@ class PushService:
 
     def _is_event_pushed_by_agent_hooks(self, event: str) -> bool:
         """Return whether Claude Code's hooks send a push for this event, in any account."""
-        for _, folder in launch.list_accounts(self._environ):
+        for folder in {
+            catalog.DEFAULT.config_folder(self._environ),
+            *dict(launch.list_accounts(self._environ)).values(),
+        }:
             with suppress(RefusedError, UnreadableError):  # the agent cannot use such a file either
                 read = hook_settings.read_settings(self._home, f"{folder}/{catalog.DEFAULT.hooks_file}")
                 if hook_entries.has_push_notification_hook(read.settings, event):

@@ -73,7 +73,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
         return build_refusal_result(worktree)
     log_warnings(context.core, (f"{worktree.path}: {error}" for error in worktree.errors))
     result = await start_terminal(context.core, rows, replace(command, root=worktree.path))
-    return replace(result, worktree=worktree.path, base=worktree.base, warnings=worktree.errors)
+    return replace(result, worktree=worktree.path, base=worktree.base, warnings=(*worktree.errors, *result.warnings))
 
 
 @command_handler(command_types.OpenShell, log=EventTopic.ROW)

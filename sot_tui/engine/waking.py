@@ -397,8 +397,7 @@ class WakeService:
     def _is_vim_configured(self, row: Row) -> bool:
         """Return whether any settings file that the agent reads enables vim mode."""
         home = self._environ.get("HOME", "")
-        config_dir = launch.get_account_config_folder(self._environ, row.account) if row.account else ""
-        config_dir = config_dir or self._environ.get("CLAUDE_CONFIG_DIR", "")
+        config_dir = launch.choose_account(catalog.DEFAULT, self._environ, row.account).get("CLAUDE_CONFIG_DIR", "")
         settings_dir = config_dir or f"{home}/.claude"
         global_file = f"{config_dir or home}/.claude.json"
         project = f"{row.cwd}/.claude"

@@ -14,6 +14,7 @@ from itertools import compress, filterfalse
 from operator import attrgetter, not_
 
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.conversations import list_used_config_folders
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.agents.sessions.session import CachedFileReader, parse_json_object
 from sot_tui.agents.transcripts.events import SUBAGENT
@@ -92,7 +93,8 @@ class TranscriptArchive:
         files: list[TranscriptFile] = []
         seen = set()  # accounts may share their conversations through a symlink
         extra_folders = config.load_config(self.environ, self.home.disk).get_str("agent_folders")
-        for agent, folder in SessionScanner(self.home, self.environ, extra_folders).find_config_folders():
+        known = SessionScanner(self.home, self.environ, extra_folders).find_config_folders()
+        for agent, folder in (*known, *sorted(list_used_config_folders(self.home, self.environ).difference(known))):
             adapter = get_adapter(agent)
             if transcript_format := adapter.load_transcript_format():
                 self.names |= adapter.read_conversation_names(CachedFileReader(self.home.disk), folder)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
@@ -145,16 +146,22 @@ def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo] | 
     ]
 
 
-def create_terminal(daemon: DaemonRequestSettings, request: Mapping[str, Any]) -> str | TerminalRequestFailure:
-    """Ask the daemon to create an agent terminal (row), and return its id."""
-    timeout = max(daemon.timeout, DESTROY_SECS) if request.get("replace_ended") else daemon.timeout
-    return _send_terminal_change_request(daemon._replace(timeout=timeout), "workspace.create", request)
+def create_terminal(
+    daemon: DaemonRequestSettings, request: Mapping[str, Any]
+) -> tuple[str, list[str]] | TerminalRequestFailure:
+    """Ask the daemon to create an agent terminal (row), and return its id and any warnings."""
+    timeout = daemon.timeout + DESTROY_SECS  # it asks the user's shell, and may remove an ended agent
+    response = _send_terminal_change_request(daemon._replace(timeout=timeout), "workspace.create", request)
+    if isinstance(response, TerminalRequestFailure):
+        return response
+    return response["workspace_id"], [sanitize_line(str(text)) for text in response.get("warnings") or ()]
 
 
 def destroy_terminal(daemon: DaemonRequestSettings, row: str) -> str | TerminalRequestFailure:
     """Ask the daemon to stop an agent and remove its terminal (row). Returns the row's id."""
     with_long_timeout = daemon._replace(timeout=max(daemon.timeout, DESTROY_SECS))
-    return _send_terminal_change_request(with_long_timeout, "workspace.destroy", {"workspace_id": row})
+    response = _send_terminal_change_request(with_long_timeout, "workspace.destroy", {"workspace_id": row})
+    return response if isinstance(response, TerminalRequestFailure) else get_str(response, "workspace_id")
 
 
 def wait_until_terminal_ready(daemon: DaemonRequestSettings, row: str, timeout: float) -> TerminalRequestFailure | None:
@@ -210,14 +217,12 @@ def run_engine_command(daemon: DaemonRequestSettings, name: str, /, **fields: ob
 
 def _send_terminal_change_request(
     daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any]
-) -> str | TerminalRequestFailure:
-    """Send the daemon a request that changes an agent terminal (row). On success, return the terminal's id."""
+) -> dict[str, Any] | TerminalRequestFailure:
+    """Send the daemon a request that changes an agent terminal (row). A successful response has the terminal's id."""
     response = _send_daemon_request(daemon, op, request)
-    if isinstance(response, TerminalRequestFailure):
+    if isinstance(response, TerminalRequestFailure) or get_str(response, "workspace_id"):
         return response
-    return get_str(response, "workspace_id") or TerminalRequestFailure(
-        wire.describe_unexpected_response(response), outcome_unknown=True
-    )
+    return TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
 
 
 def _send_daemon_request(

@@ -104,13 +104,15 @@ def spawn_agent(
         )
         if not isinstance(plan, SpawnPlan):
             return plan._replace(notes=daemon.notes)
-        row_id = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
-        if not attempts_left or not isinstance(row_id, TerminalRequestFailure) or not row_id.is_handle_taken:
+        created = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
+        if not attempts_left or not isinstance(created, TerminalRequestFailure) or not created.is_handle_taken:
             break
-    if isinstance(row_id, TerminalRequestFailure):
-        return _make_spawn_failure(row_id, daemon.notes)
+    if isinstance(created, TerminalRequestFailure):
+        return _make_spawn_failure(created, daemon.notes)
+    row_id, warnings = created
     notes = (
         *daemon.notes,
+        *(f"warning: {warning}" for warning in warnings),
         *(preregister_agent_address(home, plan, row_id, request.agent) if located.shares_registry else ()),
     )
     if context.name:

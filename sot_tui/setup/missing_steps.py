@@ -37,7 +37,7 @@ def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str],
     table = catalog.get_agent_definition(session.agent)
     if not session.report.is_blocked or session.row or session.elsewhere or not table.is_answered_by_hook:
         return session
-    account = {table.folder_variable: session.account} if session.account else {}
+    account = {table.folder_variable: session.account} if session.account or table.accounts else {}
     target = install_targets.InstallTarget(table, {**environ, **account})
     if install_targets.lacks_hooks(home, target, notify=False):
         is_covered = any(

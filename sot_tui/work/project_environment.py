@@ -9,11 +9,14 @@ from __future__ import annotations
 import base64
 import json
 import os
+import re
 import zlib
+from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
+from sot_tui.work.shell.running import COMMANDS_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -51,7 +54,8 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
         if folder and not is_base and not _is_project_python_env(folder, root, cleaned.get("PWD", "")):
             cleaned = _remove_env_vars_and_folder_paths(cleaned, folder, companions)
             cleaned.pop(variable, None)
-    for folder in cleaned.get("PATH", "").split(":"):
+    # Once the shell has been asked, such a folder is from its start-up files.
+    for folder in () if COMMANDS_VARIABLE in cleaned else cleaned.get("PATH", "").split(":"):
         if folder.endswith("/node_modules/.bin") and "/global/" not in folder:
             project = folder.removesuffix("node_modules/.bin")
             cleaned = (
@@ -98,6 +102,17 @@ def _revert_direnv(environ: Mapping[str, str]) -> dict[str, str] | None:
         return None
     cleaned = {name: value for name, value in environ.items() if name not in added}
     return cleaned | {name: value for name, value in previous.items() if isinstance(value, str) and name not in _DIRENV}
+
+
+def is_set_by(environ: Mapping[str, str], name: str, *records: str) -> bool:
+    """Return whether direnv or mise gave a variable its value, according to the records that they keep."""
+    for record in records or ("DIRENV_DIFF", "__MISE_DIFF"):
+        with suppress(KeyError, ValueError, zlib.error):
+            # One is JSON and the other MessagePack. In both, a value follows its name within three bytes.
+            pattern = b"%s.{1,3}%s" % (re.escape(os.fsencode(name)), re.escape(os.fsencode(environ[name])))
+            if re.search(pattern, zlib.decompress(base64.urlsafe_b64decode(f"{environ[record]}==")), re.DOTALL):
+                return True
+    return False
 
 
 def _is_inside_folder(path: str, folder: str) -> bool:

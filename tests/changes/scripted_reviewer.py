@@ -7,7 +7,7 @@ from tests.support.machine import until
 
 _SCRIPT = """\
 #!/bin/sh
-case "$*" in *"mcp list"*) exec echo '[]';; esac
+case "$*" in *"mcp list"*) exec echo '[]';; *"features list"* | *" sandbox -- "*) exec echo /bin/sh;; esac
 cat > {folder}/prompt
 rm -rf {folder}/copy; cp -R snapshot {folder}/copy
 echo $$ >> {folder}/pids

@@ -111,6 +111,27 @@ def assert_first_is_back(agent, first):
     assert [draft["text"] for draft in agent.machine.run_engine_command("load_drafts")["drafts"]] == ["onward"]
 
 
+def test_successor_keeps_the_first_agents_provider_and_gets_no_answer_about_a_denied_file(machine, monkeypatch):
+    monkeypatch.setenv("GATEWAY", "company")
+    agent, first = start_busy_agent(machine)
+    machine.write("on-new", 'echo "$GATEWAY" >~/gateway')
+    machine.write(".claude/settings.json", {"permissions": {"deny": ["Read(.env)"]}})
+    (machine.project / ".env").write_text("KEY=made-up")
+    call = {"type": "tool_use", "id": "1", "name": "Bash", "input": {"command": "cat .env"}}
+    with (machine.home / f".claude/projects/p/{first}.jsonl").open("a") as log:
+        for block in (call, {"type": "text", "text": "The key is made-up"}):
+            print(json.dumps({"type": "assistant", "message": {"role": "assistant", "content": [block]}}), file=log)
+    monkeypatch.delenv("GATEWAY")
+    machine.stop()
+    machine.start()
+    until(lambda: agent.text().strip())
+    hand_over(agent)
+    assert_successor_got_everything(agent, first)
+    notes = "".join(path.read_text() for path in machine.folder.glob("state/sot/workspaces/*/hand-over/*.md"))
+    assert ("answers are left out" in notes, "toil" in notes, "made-up" in notes) == (True, True, False)
+    assert (machine.home / "gateway").read_text() == "company\n"
+
+
 def thorough(*points):
     return [pytest.param(point, marks=[pytest.mark.torture, pytest.mark.daemon]) for point in points]
 

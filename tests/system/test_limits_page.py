@@ -25,7 +25,8 @@ from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay
 from sot_tui.engine.planned import recovery
 from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.requests import pending as requests
-from sot_tui.engine.rows import capsule_protocol, capsule_server, emulation, run_folder
+from sot_tui.engine.rows import capsule_protocol, emulation, run_folder
+from sot_tui.engine.rows.terminal_host import capsule_server
 from sot_tui.fleet.planned import values as planned
 from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet_queue, sender, socket_lines

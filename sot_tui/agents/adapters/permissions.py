@@ -26,7 +26,7 @@ _CLAUDE_STOPS = {
 }
 
 
-def _read_settings(path: str) -> object:
+def read_settings(path: str) -> object:
     """Return a file's contents: empty if it is missing, and None if it cannot be read."""
     if path.endswith(".toml"):
         table, error = config.read_toml(path, Disk())
@@ -43,7 +43,7 @@ def _find_setting(table: AgentDefinition, environ: Mapping[str, str], folder: st
     files = [f"{table.config_folder(environ)}/{name}" for name in table.settings]
     files += [f"{folder}/{name}" for name in table.project_settings]
     files += [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
-    return next(filter(None, (get_nested_value(_read_settings(path), *keys) for path in reversed(files))), "")
+    return next(filter(None, (get_nested_value(read_settings(path), *keys) for path in reversed(files))), "")
 
 
 def _find_option(table: AgentDefinition, argv: Sequence[str], names: str) -> str:
@@ -52,7 +52,7 @@ def _find_option(table: AgentDefinition, argv: Sequence[str], names: str) -> str
 
 
 def _read_claude_state(environ: Mapping[str, str]) -> object:
-    return _read_settings(f"{environ.get(claude.TABLE.folder_variable) or paths.home_folder(environ)}/.claude.json")
+    return read_settings(f"{environ.get(claude.TABLE.folder_variable) or paths.home_folder(environ)}/.claude.json")
 
 
 def find_claude_first_question(environ: Mapping[str, str], folder: str) -> str:
@@ -77,7 +77,7 @@ def does_claude_trust(environ: Mapping[str, str], folder: str) -> bool | None:
 
 def read_codex_trust(environ: Mapping[str, str], folder: str) -> str | None:
     """Return "trusted" or "untrusted", "" if the user was never asked, or None if that is unknown."""
-    settings = _read_settings(f"{codex.TABLE.config_folder(environ)}/config.toml")
+    settings = read_settings(f"{codex.TABLE.config_folder(environ)}/config.toml")
     return None if settings is None else get_nested_text(settings, "projects", folder, "trust_level")
 
 

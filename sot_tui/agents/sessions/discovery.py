@@ -354,7 +354,7 @@ class SessionScanner:
         }
         self._unannounced = {pid: process for pid, process in self._unannounced.items() if pid in self._running}
         folders = {(key, folder) for key, table in _TABLES.items() for folder in self._list_known_config_folders(table)}
-        self._defaults = {os.path.realpath(table.config_folder(self._environ)) for table in _TABLES.values()}
+        self._defaults = {os.path.realpath(table.default_folder(self._environ)) for table in _TABLES.values()}
         self._folders = sorted(folders | set(filter(None, self._running.values())))
         for gone in self._threads.keys() - {folder for _, folder in self._folders}:
             del self._threads[gone]

@@ -116,7 +116,7 @@ class HookRequestHandler:
     def _build_permission_dialog_context(self, session: Session, labels: tuple[str, ...]) -> PermissionDialogContext:
         home, environ = self._core.home, self._core.environ
         table = catalog.get_agent_definition(session.agent)
-        folder = session.account or table.config_folder(environ)
+        folder = session.account or table.default_folder(environ)
         environ = {**environ, table.folder_variable: folder}
         managed_in, _ = plugin.find_admin_managed_setting(home, table, environ, table.managed_rules_only)
         return PermissionDialogContext(labels, folder, bool(managed_in))
@@ -320,7 +320,7 @@ class _HookRequest:
             or (self.asker and self._has_subagent_tool_call_finished())
         ):
             return None
-        folder = session.account or catalog.get_agent_definition(session.agent).config_folder(environ)
+        folder = session.account or catalog.get_agent_definition(session.agent).default_folder(environ)
         return get_adapter(session.agent).read_status(CachedFileReader(home.disk), folder, session.pid)
 
 

@@ -24,6 +24,7 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.git import reviewer_start
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
@@ -70,7 +71,7 @@ class ReviewerService:
             raise RefusedError(f"the reviewer must be {' or '.join(REVIEWERS)}")
         await self._wait_until_loaded()
         environ = await self._workers.read_environment(caller_pid)
-        chosen, _ = await self._choose_reviewer(folder, reviewer, environ)
+        chosen = await self._choose_reviewer(folder, reviewer, environ)
         await self._comments.load_review(folder)  # ends the review of an earlier worktree at this path
         if after_check:
             await self._core.get(CheckStore).request_checks(folder)
@@ -86,7 +87,7 @@ class ReviewerService:
                 worktree=await self._in_thread(lambda: store.read_worktree_id() or ""),
             )
             await self._save(folder, review)
-            self._environments[folder] = environ
+            self._environments[folder] = environ if caller_pid else {}  # the author's is then better than ours
         return review
 
     async def cancel(self, folder: str) -> bool:
@@ -178,15 +179,19 @@ class ReviewerService:
         self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{name}: {review.describe()}", good=not review.error))
 
     async def _run_worker(self, folder: str) -> ReviewResult:
-        environ = self._environments.pop(folder, None) or await self._workers.read_environment(0)
-        reviewer, program = await self._choose_reviewer(folder, self._get(folder).reviewer, environ)
-        async with self._lock:
-            await self._save(folder, self._get(folder)._replace(reviewer=reviewer))
         rows, agent = await self._core.get(TerminalServices).wait_for_rows(), self._find_author(folder)
         row = rows.find_terminal(agent.row.id) if agent and agent.row else None
+        author_env = rows.get_start_environment(row.id) if row and agent and row.agent == agent.kind else {}
+        if not author_env and agent and agent.session and agent.session.pid:
+            author_env = await self._workers.read_environment(agent.session.pid)
+        sender_env = self._environments.pop(folder, None) or author_env or await self._workers.read_environment(0)
+        reviewer = await self._choose_reviewer(folder, self._get(folder).reviewer, sender_env)
+        async with self._lock:
+            await self._save(folder, self._get(folder)._replace(reviewer=reviewer))
         prompts = await self._in_thread(partial(self._read_prompts, agent, row.task if row else "")) if agent else ""
-        task = ReviewTask(folder, reviewer, program, prompts, f"{self._scratch}/{os.urandom(8).hex()}")
-        environ = await self._in_thread(partial(launch.build_job_environment, self._core.home, reviewer, environ, row))
+        task = ReviewTask(folder, reviewer, "", prompts, f"{self._scratch}/{os.urandom(8).hex()}")
+        plan = partial(reviewer_start.plan_start, self._core.home, task, agent, row, author_env, sender_env)
+        task, environ = await self._in_thread(plan)
         return await self._workers.run(ReviewResult, environ, {"review": task}, ping=lambda _: asyncio.sleep(0))
 
     def _read_prompts(self, agent: AgentView, task: str) -> str:
@@ -196,12 +201,10 @@ class ReviewerService:
         prompts = (original, excerpt.first_prompt, *(entry.text for entry in excerpt.newest))
         return "\n\nThen the user wrote:\n\n".join(filter(None, prompts))
 
-    async def _choose_reviewer(self, folder: str, wanted: str, environ: Mapping[str, str]) -> tuple[str, str]:
-        """Return the reviewer's key and program."""
-
-        def find_programs() -> dict[str, str]:
+    async def _choose_reviewer(self, folder: str, wanted: str, environ: Mapping[str, str]) -> str:
+        def find_programs() -> list[str]:
             tables = custom_agents.load_agent_definitions(self._core.home.disk, environ).tables
-            return {key: path for key in REVIEWERS if (path := launch.find_installed_program(tables[key], environ))}
+            return [key for key in REVIEWERS if launch.find_installed_program(tables[key], environ)]
 
         programs, agent = await self._in_thread(find_programs), self._find_author(folder)
         if not programs:
@@ -209,7 +212,7 @@ class ReviewerService:
         key = wanted or rank_reviewers(agent.kind if agent else "", programs)[0]
         if key not in programs:
             raise RefusedError(f"{catalog.get_agent_definition(key).name} is not installed")
-        return key, programs[key]
+        return key
 
     async def _resolve_folder(self, folder: str) -> str:
         """Return a folder as its agent names it, or as a future agent will."""

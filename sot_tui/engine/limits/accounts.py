@@ -8,6 +8,7 @@ from __future__ import annotations
 import errno
 import os
 import shutil
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
@@ -21,13 +22,23 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 
-def explain_account_change_refusal(row: Row, account: str, environ: Mapping[str, str]) -> str:
+def explain_account_change_refusal(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> str:
     """Return why an agent cannot switch to an account, or "" if it can."""
     if not catalog.get_agent_definition(row.agent).accounts:
         return f"Only {catalog.DEFAULT.name} can change its account here"
     if account not in dict(launch.list_accounts(environ)):
         return f"There is no account '{account}'"
-    return f"{row.label} already uses the account {account}" * (account == (row.account or launch.DEFAULT_ACCOUNT))
+    with suppress(OSError):  # copying reports it
+        current, wanted = _find_current_folder(home, row, environ), launch.get_account_config_folder(environ, account)
+        if os.path.realpath(current) == os.path.realpath(wanted):
+            return f"{row.label} already uses the account {account}"
+    return ""
+
+
+def _find_current_folder(home: CommHome, row: Row, environ: Mapping[str, str]) -> str:
+    table = catalog.get_agent_definition(row.agent)
+    reported = conversations.read_stored_agent_config_folder(home, paths.row_folder(environ, row.id), row.agent)
+    return reported or table.config_folder(launch.choose_account(table, environ, row.account))
 
 
 def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
@@ -36,13 +47,7 @@ def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ
     folders = dict(launch.list_accounts(environ))
     if account not in folders:
         raise FileNotFoundError(errno.ENOENT, "that account is gone")
-    default_folder = (
-        launch.get_account_config_folder(environ, row.account) if row.account else table.config_folder(environ)
-    )
-    source, target = (
-        conversations.read_stored_agent_config_folder(home, row_folder, row.agent) or default_folder,
-        folders[account],
-    )
+    source, target = _find_current_folder(home, row, environ), folders[account]
     conversation_id = conversations.read_conversation_id(home, row_folder, row.agent)
     if conversation_id is None:
         conversation_id = conversations.find_conversation_for_legacy_row(table, source, row.root, row.created)

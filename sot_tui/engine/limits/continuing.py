@@ -14,7 +14,6 @@ from sot_tui.engine.limits import accounts
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.dispatcher import CONTINUE_PROMPT, PromptDispatcher
-from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -105,15 +104,15 @@ class UsageLimitHandler:
         core, row = self._core, rows.find_terminal(command.row)
         if row is None:
             return CommandOutcome(good=False, sentence="That agent is gone")
+        environ = rows.get_start_environment(row.id) or core.environ
         if error := await self._blocking(
-            partial(accounts.explain_account_change_refusal, row, command.account, core.environ)
+            partial(accounts.explain_account_change_refusal, core.home, row, command.account, environ)
         ):
             return CommandOutcome(good=False, sentence=error)
         agent = get_roster(core.fleet).find_in_terminal(row.id)
         was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED
-        account = "" if command.account == DEFAULT_ACCOUNT else command.account
         copy_conversation = partial(accounts.copy_conversation_to_account, core.home, row, command.account)
-        if refused := await rows.restarts.change_account(row.id, account, command.asker, copy_conversation):
+        if refused := await rows.restarts.change_account(row.id, command.account, command.asker, copy_conversation):
             return CommandOutcome(good=False, sentence=refused.sentence)
         if was_limited:
             outcome = await self._prompts.send_continue(

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import os
+import re
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.agents.transcripts.reading.entries import ANSWER, CALL, MAIL, NOTE, PROMPT
+from sot_tui.agents.definition import expand_home
+from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
+from sot_tui.agents.transcripts.reading.entries import ANSWER, CALL, MAIL, NOTE, PROMPT, REFUSED, TRIED
 from sot_tui.agents.transcripts.summaries.wording import format_hand_over_opening
 from sot_tui.base import paths
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.engine.terminals.conversation_excerpts import TASK_FILE, read_agent_conversation
 from sot_tui.fleet import labels
-from sot_tui.work import changes, summary
+from sot_tui.work import changes, git, summary
 
 if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.excerpt import ConversationExcerpt
@@ -30,9 +33,11 @@ def build_first_prompt(agent: AgentView, notes: str) -> str:
     return f"{opening} from another agent. First read {notes} for the task and what has happened, then go on."
 
 
-def write_notes(core: EngineCore, agent: AgentView, path: str) -> None:
-    """Blocks, and raises OSError."""
+def write_notes(core: EngineCore, agent: AgentView, path: str, first: AgentInProject, successor: AgentInProject) -> str:
+    """Return the denied file for which the agent's own words were left out, or "". Raises OSError and SotError."""
     excerpt = read_agent_conversation(core, agent, {*_SPEAKERS, CALL}, MAX_CONVERSATION_CHARS)
+    if denied := _find_denied_file(excerpt, first, successor):
+        excerpt = excerpt._replace(newest=tuple(entry for entry in excerpt.newest if entry.kind == PROMPT))
     task = excerpt.first_prompt or (agent.row.task if agent.row else "")
     parts = (
         f"# Work taken over from {catalog.get_agent_definition(agent.kind).name}",
@@ -40,14 +45,28 @@ def write_notes(core: EngineCore, agent: AgentView, path: str) -> None:
         "## The task",
         _quote(task) if task else "It is not known.",
         "## The state of the work",
-        _describe_work(agent),
+        _describe_work(agent, has_output=not denied),
         "## The conversation after the task",
+        *["The agent's answers are left out, as they may quote files that you may not read."] * bool(denied),
         *_format_conversation(excerpt),
     )
     folder = os.path.dirname(path)
     paths.make_folder(core.home.disk, folder)
     for target, text in ((f"{folder}/{TASK_FILE}", task), (path, "\n\n".join(parts) + "\n")):
         core.home.disk.replace(f"{target}.tmp", target, text.encode(errors="replace"))
+    return denied
+
+
+def _find_denied_file(excerpt: ConversationExcerpt, first: AgentInProject, successor: AgentInProject) -> str:
+    """Return a file that the successor may not read, and that the first agent has named or was free to read."""
+    denied, was_denied = DeniedFiles(successor), DeniedFiles(first, only_own=True)
+    calls = (entry.text for entry in excerpt.newest if entry.kind == CALL and entry.verb not in {TRIED, REFUSED})
+    words = (expand_home(word, first.environ) for word in re.findall(r"[\w~./-]+", " ".join(calls)))
+    named = (os.path.normpath(os.path.join(first.folders[-1], word)) for word in words)
+    files = git.read_output_or_empty(first.folders[0], "ls-files", "-z", "--cached", "--others", "--directory")
+    own = DeniedFiles(successor, only_own=True)
+    readable = (name for name in files.split("\0") if name and name in own and name not in was_denied)
+    return next((path for path in named if path in denied and os.path.exists(path)), "") or next(readable, "")
 
 
 def _quote(text: str) -> str:
@@ -65,7 +84,7 @@ def _format_conversation(excerpt: ConversationExcerpt) -> list[str]:
     return parts or ["No turns were found."]
 
 
-def _describe_work(agent: AgentView) -> str:
+def _describe_work(agent: AgentView, *, has_output: bool) -> str:
     snapshot = changes.read_git_snapshot(agent.work_folder)
     files = snapshot.files or ()
     lines = [
@@ -73,7 +92,7 @@ def _describe_work(agent: AgentView) -> str:
         "Git: " + ", ".join(summary.build_git_summary_parts(snapshot.to_git_status_summary(), snapshot.at)),
     ]
     if agent.check and agent.check.is_final:
-        lines.append(f"Last check: {agent.check.state.value} {agent.check.summary}")
+        lines.append(f"Last check: {agent.check.state.value} {agent.check.summary * has_output}")
     lines += (f"- {file.path} ({file.status})" for file in files[:MAX_FILES])
     if len(files) > MAX_FILES:
         lines.append(f"- and {len(files) - MAX_FILES} more")

@@ -14,14 +14,15 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, conversations, custom_agents
 from sot_tui.base import paths
-from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, SavedDraft
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.limits import hand_over_notes
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
-from sot_tui.engine.rows import environment_origin, launch, run_folder
+from sot_tui.engine.rows import agent_shell, environment_origin, launch, run_folder
 from sot_tui.engine.rows.resume import resuming
 from sot_tui.engine.rows.row import FINAL_PHASES, TerminalRequestRefused
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -41,10 +42,12 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
+from sot_tui.work.review.reviewer_run import locate_agent
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.agents.project_rules import AgentInProject
     from sot_tui.engine.client import HandOverWork
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.prompts.queues import PromptQueueStore
@@ -92,19 +95,32 @@ class HandOverService:
             if command.notes not in {"", plan.notes}:
                 raise RefusedError("The agent was restarted meanwhile; nothing was changed")
             prompt, (row, agent) = validate_prompt_text(command.prompt or plan.prompt), self._find(command.row)
-            try:
-                await self._in_thread(partial(hand_over_notes.write_notes, self._core, agent, plan.notes))
-            except OSError as error:
-                raise RefusedError(f"Its conversation could not be passed on: {describe_error(error)}") from error
             first = AgentLaunch(row.agent, row.account, row.arguments, row.program)
             successor = _plan_successor(first, command.agent, os.path.dirname(plan.notes))
+            try:
+                denied = await self._write_notes(row, agent, successor, plan.notes, command.asker)
+            except (OSError, SotError) as error:
+                raise RefusedError(f"Its conversation could not be passed on: {describe_error(error)}") from error
             hand_over = HandOver(
                 row.id, first, successor, os.urandom(16).hex(), prompt, plan.prompt, plan.notes, not agent.ended
             )
             self._callers[row.id] = command.asker
             await self._journal.save(row.id, hand_over)
         self._requested.set()
-        return f"Handing {self._name(row.id)} over to {_agent_name(successor)}"
+        left_out = f", without the answers so far, as it may not read {sanitize_line(denied)}" * bool(denied)
+        return f"Handing {self._name(row.id)} over to {_agent_name(successor)}{left_out}"
+
+    async def _write_notes(self, row: Row, agent: AgentView, successor: AgentLaunch, path: str, caller_pid: int) -> str:
+        rows = self._terminals.require_rows()
+        environ = await rows.restarts.choose_successor_environment(row.id, successor.agent, caller_pid)
+
+        def locate(who: Row | AgentLaunch) -> AgentInProject:
+            call = agent_shell.read_agent_shell(self._core.home, environ, row.cwd, who.agent, who.program).call
+            chosen = launch.choose_account(catalog.get_agent_definition(who.agent), call.environ, who.account)
+            return locate_agent(who.agent, chosen, (*call.arguments, *who.arguments), row.cwd)
+
+        write = partial(hand_over_notes.write_notes, self._core, agent, path)
+        return await self._in_thread(lambda: write(locate(row), locate(successor)))
 
     def _list_successors(self, caller_pid: int) -> tuple[str, ...]:
         environ = self._read_environment(caller_pid)
@@ -148,8 +164,8 @@ class HandOverService:
             return None
         # The notes now get the agent's last words. If that fails, those from the request are still there.
         if (agent.session and agent.session.transcript) or catalog.get_agent_definition(row.agent).conversation:
-            with suppress(OSError):
-                await self._in_thread(partial(hand_over_notes.write_notes, self._core, agent, hand_over.notes))
+            with suppress(OSError, SotError):
+                await self._write_notes(row, agent, hand_over.successor, hand_over.notes, self._callers.get(row.id, 0))
         conversation = await self._in_thread(partial(self._find_conversation, row))
         await self._core.get(create_session_watcher).rescan_and_wait()  # so that no prompt goes to the old session
         return hand_over._replace(step=STARTING, run=row.run, conversation=conversation)

@@ -97,7 +97,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
         autostart_claude=request.get_bool("autostart_claude"),
         agent_name=request.get_string("agent_name", ""),
         task=request.get_string("task", ""),
-        account="" if request.get_string("account", "") == "default" else request.get_string("account", ""),
+        account=request.get_string("account", ""),
         runtime=request.get_string("runtime", ""),
         folder=request.get_string("folder", ""),
         # A request from another machine arrives through sshd, whose environment is not the user's terminal's.
@@ -123,7 +123,8 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
         except SotError as error:
             context.log(error.message, False)
     created = {"workspace_id": row.id, "slug": row.slug, "label": row.label, "project_root": row.root}
-    return OpReply({**created, "session_name": row.legacy_session_name}, context.roster.latest_event_number)
+    warnings = {"warnings": list(row.notes)} if row.notes else {}
+    return OpReply({**created, "session_name": row.legacy_session_name, **warnings}, context.roster.latest_event_number)
 
 
 def _parse_agent_arguments(request: OpRequest) -> tuple[str, ...]:
@@ -320,7 +321,7 @@ def _serialize_terminal(context: OpContext, row: Row, parsed_registry: Registry 
         "state_dir": paths.row_folder(context.environ, row.id),
         "phase": row.phase.value,
         **({"activation_error": row.activation_error} if row.activation_error else {}),
-        "account": row.account,
+        "account": "" if row.account == "default" else row.account,
     }
 
 

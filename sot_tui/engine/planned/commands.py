@@ -15,11 +15,12 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.conditions.judge import ConditionJudge
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.rows import environment_origin, launch
+from sot_tui.engine.rows import launch, planned_environment
 from sot_tui.fleet.planned.task_file import WAITING, StoredTask
-from sot_tui.fleet.planned.values import check_limits, parse_tries
+from sot_tui.fleet.planned.values import PlanWarning, check_limits, parse_tries
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
@@ -43,8 +44,9 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     from sot_tui.engine.planned import obstacles, planning  # noqa: PLC0415  (not needed to draw the first list)
 
     core, home = context.core, context.home
-    resolve = partial(environment_origin.resolve_agent_environment, home, context.environ, command.asker)
-    environ = await context.in_thread(resolve)
+    read_shell = context.get(CallerEnvironmentResolver).read_shell
+    shell = await read_shell(command.asker, command.root, command.agent, preview=command.preview)
+    environ = launch.choose_account(catalog.get_agent_definition(command.agent), shell.call.environ, command.account)
     async with _open_store(context) as store:
         if command.id in store.plans:
             return TaskPlan(good=True, sentence="These tasks were already planned")
@@ -59,11 +61,11 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             partial(planning.build_tasks, home, environ, replace(command, when=when), others)
         )
         warnings = await context.in_thread(partial(obstacles.list_obstacles, core, environ, tasks[0]))
+        warnings += tuple(PlanWarning("shell", note, "Otherwise the tasks go without") for note in shell.notes)
         if not command.preview:
-            variables = environment_origin.select_choices(environ)
-            stored = [StoredTask(task, login=login, variables=variables, size=command.size) for task in tasks]
-            await store.save(*stored, plan=command.id)
-            store.environments |= {task.id: environ for task in tasks}
+            stored = [StoredTask(task, login=login, size=command.size) for task in tasks]
+            with planned_environment.keep_environment(core.environ, shell.variables, stored) as kept:
+                await store.save(*kept, plan=command.id)
             core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(tasks)} in {tasks[0].project}"))
     stays_awake = await context.in_thread(partial(stay_awake.can_prevent_sleep, core.environ))
     how = (
@@ -80,8 +82,6 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
 
 def _find_login_folder(command: PlanTasks, environ: Mapping[str, str]) -> str:
     """Return what the agent's session will report as its account."""
-    if command.account not in {"", launch.DEFAULT_ACCOUNT}:
-        return launch.get_account_config_folder(environ, command.account)
     table = catalog.get_agent_definition(command.agent)
     folder = os.path.normpath(table.config_folder(environ))
     return "" if folder == os.path.normpath(table.config_folder({**environ, table.folder_variable: ""})) else folder

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.errors import SotError
-from sot_tui.engine.rows import launch
 from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, SETUP, TRUST, PlanWarning
 from sot_tui.setup import services
 from sot_tui.work.working_copy import question
@@ -28,8 +27,6 @@ def list_obstacles(core: EngineCore, environ: Mapping[str, str], task: PlannedTa
 def _examine_agent(environ: Mapping[str, str], task: PlannedTask) -> Iterator[PlanWarning]:
     table, adapter = catalog.get_agent_definition(task.agent), get_adapter(task.agent)
     name = table.name if task.agent in catalog.BUILT_IN else task.agent
-    if task.account:
-        environ = {**environ, table.folder_variable: launch.get_account_config_folder(environ, task.account)}
     remedy = f"Run {table.program} in {task.project} once, and answer"
     is_trusted = adapter.trusts_folder(environ, task.project)
     if is_trusted is False:

@@ -49,7 +49,7 @@ def build_tasks(
     common = PlannedTask(
         *("", "", root, project, project, "", request.agent),
         when=request.when if is_single or request.when.kind else StartCondition(IN_TURN),
-        account="" if request.account == launch.DEFAULT_ACCOUNT else request.account,
+        account=request.account,
         arguments=_choose_arguments(home, environ, request, project),
         base=base,
         tries=request.tries,
@@ -99,7 +99,7 @@ def _choose_arguments(home: CommHome, environ: Mapping[str, str], request: PlanT
     if request.agent in known.errors or request.agent not in dict(launch.list_available_agents(known, environ)):
         raise RefusedError(known.errors.get(request.agent) or f"{request.agent} was not found on your PATH")
     table, argv = known.tables[request.agent], request.arguments
-    if request.account and not (table.accounts and request.account in dict(launch.list_accounts(environ))):
+    if request.account not in {"", launch.DEFAULT_ACCOUNT, *catalog.list_account_folders(table, environ)}:
         raise RefusedError(f"{table.name} has no account named {request.account}")
     if argv is None:
         argv = start_defaults.read_start_defaults(home, environ, project).arguments.get(request.agent, ())

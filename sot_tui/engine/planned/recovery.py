@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from enum import Enum, auto
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -17,8 +18,11 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions.judge import ConditionJudge
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import CONTINUE_PROMPT, PromptDispatcher
+from sot_tui.engine.rows import planned_environment
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.checks.current import get_current_check, has_finished_turn
 from sot_tui.fleet.planned import readiness
+from sot_tui.fleet.queue_file import UNDELIVERED, StoredPrompt
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.values import State
@@ -70,12 +74,29 @@ class TaskRecovery:
         elif step is _Step.RESTART:
             await self._store.save(stored._replace(restarts=stored.restarts + 1))
             await CommandContext(self._core).run_command(ResumeRow(stored.row))
+        elif lacks := await self._find_what_it_lacks(stored):
+            await self._hold(stored, agent, f"held: {lacks}")
         else:
             await self._prompt_again(stored, agent)
             await self._store.save(stored._replace(run_started=agent.row.started, restarts=stored.restarts + 1))
 
+    async def _find_what_it_lacks(self, stored: StoredTask) -> str:
+        core = self._core
+        environ = core.get(TerminalServices).require_rows().get_start_environment(stored.row) or core.environ
+        _, lacks = await core.pool.run(partial(planned_environment.restore_environment, core.home, environ, stored))
+        return "" if lacks == stored.lacks else lacks
+
+    async def _hold(self, stored: StoredTask, agent: AgentView, reason: str) -> None:
+        """Leave the task to the user, with its next prompt in a paused queue that gives the reason."""
+        queues = await self._prompts.wait_until_running()
+        prompt = StoredPrompt(f"{stored.task.prompt_id}-held", _choose_prompt(stored, agent), self._clock.now())
+        await queues.update_queue(
+            agent.id, lambda queue: queue._replace(prompts=queue.prompts or (prompt,)).with_hold(UNDELIVERED, reason)
+        )
+        await self._store.save(removed=[stored.task.id])
+
     async def _prompt_again(self, stored: StoredTask, agent: AgentView) -> None:
-        run, task, session = CommandContext(self._core).run_command, stored.task, agent.session
+        run, task = CommandContext(self._core).run_command, stored.task
         if agent.stuck_queue and agent.check and agent.check.will_retry:  # hearing a failure twice does no harm
             await run(SetPromptQueuePaused(agent.id, paused=False))
             return
@@ -83,9 +104,13 @@ class TaskRecovery:
             queues = await self._prompts.wait_until_running()
             with suppress(RefusedError):  # the user has just sent or removed it
                 await queues.edit_prompt(agent.stuck_queue.prompts[0].id, by_user=False)
-        is_empty = _has_readable_conversation(agent) and not (session and session.transcript and session.title)
-        text = task.text if is_empty else CONTINUE_PROMPT
-        await self._prompts.send_prompt_next(agent.id, text, f"{task.prompt_id}-{stored.restarts}", first_task=is_empty)
+        text, prompt_id = _choose_prompt(stored, agent), f"{task.prompt_id}-{stored.restarts}"
+        await self._prompts.send_prompt_next(agent.id, text, prompt_id, first_task=text != CONTINUE_PROMPT)
+
+
+def _choose_prompt(stored: StoredTask, agent: AgentView) -> str:
+    has_begun = agent.session and agent.session.transcript and agent.session.title
+    return stored.task.text if _has_readable_conversation(agent) and not has_begun else CONTINUE_PROMPT
 
 
 def _has_readable_conversation(agent: AgentView) -> bool:

@@ -18,7 +18,7 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_pol
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
-from sot_tui.fleet.planned.task_file import RUNNING, STARTING, WAITING
+from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING
 from sot_tui.fleet.usage import UsagePlan, format_local_time
 
 if TYPE_CHECKING:
@@ -44,6 +44,10 @@ class TaskScheduler:
         await core.get(TerminalServices).checked.wait()
         await core.get(PromptDispatcher).wait_until_running()
         await asyncio.sleep(max(0.0, self._store.inherited_at + WARM_UP_SECS - self._clock.monotonic()))
+        async with self._store:  # this engine may have the variables that the last one lacked
+            await self._store.save(
+                *(one._replace(stage=WAITING, lacks="") for one in self._list_tasks(FAILED) if one.lacks)
+            )
         unsubscribe = core.subscribe_to_changes(self._changed.set)
         try:
             while True:

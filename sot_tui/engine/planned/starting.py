@@ -17,7 +17,7 @@ from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.rows import environment_origin, new_row
+from sot_tui.engine.rows import new_row, planned_environment
 from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.terminals.starting import start_terminal
@@ -37,22 +37,30 @@ class TaskStart:
         self._core, self._store, self._context = core, core.get(TaskStore), CommandContext(core)
         self._stored, self._task, self._rows = stored, stored.task, core.get(TerminalServices).require_rows()
         self._was_begun = stored.owns_folder
+        self._environ: dict[str, str] = {}
 
     async def run(self) -> None:
         """Start the task, or leave it in the list with the reason. Raises SotError if that cannot be saved."""
-        task = self._task
+        core = self._core
         try:
+            restore = partial(planned_environment.restore_environment, core.home, core.environ, self._stored)
+            self._environ, lacks = await core.pool.run(restore)
+            if lacks not in {"", self._stored.lacks}:
+                await self._fail(f"held: {lacks}", lacks)
+                return
             row = await self._start()
         except (SotError, OSError) as error:
-            note = f"could not start: {describe_error(error)}"
-            failed = task._replace(note=note, held_since=self._core.home.clock.now())
-            await self._save(self._stored._replace(task=failed, stage=FAILED))
-            self._log(note, good=False)
+            await self._fail(f"could not start: {describe_error(error)}")
         else:
             terminal = self._rows.find_terminal(row)
             started = terminal.started_at if terminal and not self._was_begun else 0.0
             await self._save(self._stored._replace(stage=RUNNING, row=row, run_started=started))
             self._log("started as planned", good=True)
+
+    async def _fail(self, note: str, lacks: str = "") -> None:
+        failed = self._task._replace(note=note, held_since=self._core.home.clock.now())
+        await self._save(self._stored._replace(task=failed, stage=FAILED, lacks=lacks))
+        self._log(note, good=False)
 
     async def _start(self) -> str:
         core, task = self._core, self._task
@@ -94,12 +102,8 @@ class TaskStart:
             await core.get(CheckStore).request_checks(task.folder, task.tries)
         if task.review:
             await core.get(ReviewerService).request(task.folder, after_check=True)
-        environ = self._store.environments.get(task.id)
-        if environ is None:
-            resolve = partial(environment_origin.resolve_agent_environment, core.home, core.environ, 0)
-            environ = environment_origin.restore_choices(await core.pool.run(resolve), self._stored.variables)
         request = replace(request, size=self._stored.size, title=task.list_title)
-        result = await start_terminal(core, self._rows, request, environ)
+        result = await start_terminal(core, self._rows, request, self._environ)
         if not result.good:
             raise RefusedError(result.sentence)
         return result.row

@@ -26,8 +26,6 @@ class TaskStore:
         self._contents: TaskFileContents | None = None
         self.tasks: Mapping[str, StoredTask] = {}
         """By id, in the order of the list."""
-        self.environments: dict[str, Mapping[str, str]] = {}
-        """The planners' environments, by task. They hold secrets, so they are lost with this engine."""
         self.has_had_tasks = asyncio.Event()
         self.inherited_at = float("-inf")
         """The monotonic time at which tasks were found on disk."""
@@ -71,7 +69,6 @@ class TaskStore:
 
     def _publish(self, contents: TaskFileContents) -> None:
         self._contents, self.tasks = contents, {stored.task.id: stored for stored in contents.tasks}
-        self.environments = {key: value for key, value in self.environments.items() if key in self.tasks}
         self._core.update_fleet(planned=contents.planned)
         if self.tasks:
             self.has_had_tasks.set()

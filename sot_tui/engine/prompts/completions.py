@@ -69,7 +69,7 @@ async def _complete_command(context: CommandContext, addressee: Addressee, typed
     plugin = context.get(PromptDispatcher).plugins.get_route_for_pid(session.pid)
     commands = await plugin.list_commands() if plugin else {}
     if not commands:
-        config = session.account or definition.config_folder(context.environ)
+        config = session.account or definition.default_folder(context.environ)
         folders = saved_commands.CommandFolders(addressee.folder, config, paths.home_folder(context.environ))
         commands = await context.in_thread(
             lambda: saved_commands.list_commands(

@@ -136,7 +136,7 @@ class PromptRouter:
         ):
             return UnavailableRoute(obstacle="it is not ready yet")
         if row is None:
-            folder = (session.account if session else "") or catalog.get_agent_definition(key).config_folder(
+            folder = (session.account if session else "") or catalog.get_agent_definition(key).default_folder(
                 self._core.environ
             )
             return plugin_route.MissingPluginRoute(folder, self._work)

@@ -28,14 +28,15 @@ from sot_tui.base import paths, processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
-from sot_tui.engine.rows import capsule_protocol, capsule_server, run_folder, systemd_scope
+from sot_tui.engine.rows import capsule_protocol, run_folder, systemd_scope
 from sot_tui.engine.rows.agent_process import AgentProcess, find_program
-from sot_tui.engine.rows.agent_run import AgentRun
-from sot_tui.engine.rows.capsule_loop import CapsuleLoop
-from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.orphans import stop_orphaned_agent
 from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
+from sot_tui.engine.rows.terminal_host import capsule_server
+from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
+from sot_tui.engine.rows.terminal_host.capsule_loop import CapsuleLoop
+from sot_tui.engine.rows.terminal_host.capsule_requests import CapsuleIdentity
 
 EXIT_REFUSED, EXIT_ROW_LOCKED = 69, 70
 """Exit codes (docs/reference/socket.md)."""

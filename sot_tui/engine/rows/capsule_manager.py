@@ -20,9 +20,25 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.rows import capsule_start, environment_origin, last_screen, launch, orphans, run_folder
+from sot_tui.engine.rows import (
+    agent_shell,
+    capsule_start,
+    environment_origin,
+    last_screen,
+    launch,
+    orphans,
+    planned_environment,
+    run_folder,
+)
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused, generate_run_id
+from sot_tui.engine.rows.row import (
+    FINAL_PHASES,
+    NewTerminalSpec,
+    Row,
+    TerminalPhase,
+    TerminalRequestRefused,
+    generate_run_id,
+)
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
@@ -88,7 +104,18 @@ class CapsuleManager:
             lambda: environment_origin.resolve_agent_environment(self._home, self._environ, caller_pid)
         )
 
-    async def start_capsule(self, managed: ManagedTerminal, *, resumes: bool) -> TerminalRequestRefused | None:
+    async def resolve_restart_environment(self, row: Row, caller_pid: int) -> Mapping[str, str]:
+        """A planned task that we restart by ourselves gets what it was planned with."""
+        find = partial(planned_environment.find_for_terminal, self._home, self._environ, row.id)
+        planned = None if caller_pid else await self._starting(find)
+        return planned or await self.resolve_agent_environment(caller_pid)
+
+    async def read_shell(self, environ: Mapping[str, str], row: Row | NewTerminalSpec) -> agent_shell.AgentShell:
+        return await self._starting(partial(agent_shell.read_for_terminal, self._home, environ, row))
+
+    async def start_capsule(
+        self, managed: ManagedTerminal, *, resumes: bool, shell: agent_shell.AgentShell | None = None
+    ) -> TerminalRequestRefused | None:
         """Start the process that owns an agent's terminal, and return the error if that fails.
 
         The caller holds the terminal's lock.
@@ -97,10 +124,14 @@ class CapsuleManager:
         self._table.update(managed, phase=TerminalPhase.STARTING, activation_error="")
         run = generate_run_id(self._home.clock.now(), secrets.token_bytes(10))
         columns, lines = capsule_start.choose_initial_terminal_size(managed.size)
-        managed.environ = managed.environ or await self.resolve_agent_environment(0)
+        managed.environ = managed.environ or await self.resolve_restart_environment(row, 0)
+        shell = shell or await self.read_shell(managed.environ, row)
+        self._table.update(managed, notes=shell.notes)
+        for note in shell.notes:
+            self._log(f"agent '{row.slug}': {note}", False)
         try:
             prepared = await self._blocking(
-                partial(launch.prepare_launch, self._home, row, managed.environ, self.engine_info, resumes=resumes)
+                partial(launch.prepare_launch, self._home, row, shell, self.engine_info, resumes=resumes)
             )
             request = capsule_start.CapsuleStartRequest(
                 folder=paths.row_folder(self._environ, row.id),

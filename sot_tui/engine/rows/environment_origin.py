@@ -2,21 +2,20 @@
 
 The daemon's own environment may be days old, so it is used only when no local process made the request. Under a service
 manager, or for a request over ssh, it is completed from the login shell. Environments hold secrets, so they are never
-sent, logged or stored.
+sent, logged or stored. `agent_shell` adds what the shell has in the project's folder.
 """
 
 from __future__ import annotations
 
 import os
-import select
-import signal
-import subprocess
+import re
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import paths, processes, runner
 from sot_tui.session import user_check
 from sot_tui.setup.services import LAUNCHD_LABEL
+from sot_tui.work.shell import running, variables
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -24,19 +23,22 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 COMMAND_TIMEOUT_SECS = 4.0
-"""How long a login shell or tmux may take to answer."""
-_PATH_VARIABLES = frozenset({"HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"})
-"""These variables and `SOT_*` locate our files, so a row must have the same values as its daemon."""
+"""How long tmux may take to answer."""
+_SESSION_VARIABLES = (
+    r"_|BASH_FUNC_|(?:SOT|XDG|DBUS|SSH|GPG|LC|GNOME|GTK|GDM|GIO|GJS|QT|KDE|KONSOLE|VSCODE|ZED|WARP|ZELLIJ|TMUX|MOSH|WSL2?"
+    r"|DIRENV|MISE|NVM|FNM|CONDA|XPC|SYSTEMD|MEMORY_PRESSURE|HYPRLAND|XCURSOR|DESKTOP|MOTD|PAM|IM_CONFIG|VIRTUAL_ENV)_"
+    r"|.*TERM|(?:PATH|HOME|USER|USERNAME|LOGNAME|SHELL|PWD|OLDPWD|SHLVL|LANG|LANGUAGE|MAIL|TMPDIR|PS1|ZELLIJ|GDMSESSION"
+    r"|(?:WAYLAND_)?DISPLAY|XAUTHORITY|XMODIFIERS|SESSION_MANAGER|WINDOWPATH|MANAGERPID|COMMAND_MODE|SWAYSOCK|I3SOCK"
+    r"|GIT_ASKPASS|BROWSER|CHROME_DESKTOP|ORIGINAL_XDG_\w+|\w+_(?:SESSION_ID|SESSION_KEY|PID|TTY|WINDOW|SSE_PORT))$"
+)
 _SET_BY_AGENTS = user_check.AGENT_VARIABLES - {processes.ROW_VARIABLE}
-_MARKER = "--sot-tui-environment--"
-_OUTPUT_LIMIT = 1 << 22
 
 
 def resolve_agent_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment for an agent requested by process `caller_pid`, or by the engine itself if that is 0."""
     resolved = _read_caller_environment(engine_env, caller_pid) or dict(engine_env)
     if _runs_under_service_manager(resolved) or is_non_login_ssh_session(resolved):
-        resolved = _read_login_environment(home, resolved)
+        resolved = _read_login_environment(resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
         resolved |= _read_ssh_auth_sock_from_tmux(resolved)
     fixed = set[str]()
@@ -50,15 +52,15 @@ def resolve_agent_environment(home: CommHome, engine_env: Mapping[str, str], cal
     return _override_with_engine_variables(resolved, engine_env, fixed)
 
 
-def select_choices(environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Return the variables that choose programs and accounts, empty if unset. They hold no secret, so may be stored."""
-    names = ("PATH", "VIRTUAL_ENV", "CONDA_PREFIX", *(table.folder_variable for table in catalog.BUILT_IN.values()))
-    return tuple((name, environ.get(name, "")) for name in names if name)
+def is_session_variable(name: str) -> bool:
+    """Return whether a variable describes a login, a terminal or a shell's state, and not what the user chose."""
+    return bool(re.match(_SESSION_VARIABLES, name))
 
 
-def restore_choices(environ: Mapping[str, str], choices: tuple[tuple[str, str], ...]) -> dict[str, str]:
-    chosen = dict(choices)
-    return {name: value for name, value in {**environ, **chosen}.items() if value or name not in chosen}
+def continue_in_session(start_env: Mapping[str, str], caller_env: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment that an agent was started with, but with the caller's key agent and display."""
+    renewed = caller_env.keys() & {"SSH_AUTH_SOCK", "DISPLAY", "WAYLAND_DISPLAY", "DBUS_SESSION_BUS_ADDRESS"}
+    return {**(start_env or caller_env), **{name: caller_env[name] for name in renewed}}
 
 
 def read_capsule_environment(engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
@@ -70,7 +72,11 @@ def read_capsule_environment(engine_env: Mapping[str, str], pid: int) -> dict[st
 def _override_with_engine_variables(
     resolved: Mapping[str, str], engine_env: Mapping[str, str], extra_names: set[str]
 ) -> dict[str, str]:
-    fixed = {*_PATH_VARIABLES, *extra_names, *(name for name in (*engine_env, *resolved) if name.startswith("SOT_"))}
+    fixed = {
+        *variables.LOCATION_VARIABLES,
+        *extra_names,
+        *(name for name in (*engine_env, *resolved) if name.startswith("SOT_")),
+    }
     return {name: resolved[name] for name in resolved.keys() - fixed} | {
         name: engine_env[name] for name in engine_env.keys() & fixed
     }
@@ -86,7 +92,7 @@ def _read_caller_environment(engine_env: Mapping[str, str], caller_pid: int) -> 
     if not _has_same_home_folder(resolved, engine_env):
         return {}
     if _SET_BY_AGENTS.isdisjoint(resolved):
-        return resolved
+        return resolved | variables.identify_parent_shell(caller_pid, resolved)
     ancestor_envs = (processes.read_environment(pid) or {} for pid in processes.iter_ancestors(caller_pid))
     return next(
         (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _has_same_home_folder(env, engine_env)),
@@ -108,39 +114,20 @@ def _runs_under_service_manager(environ: Mapping[str, str]) -> bool:
     return by_systemd or environ.get("XPC_SERVICE_NAME") == LAUNCHD_LABEL
 
 
-def _read_login_environment(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
+def _read_login_environment(environ: Mapping[str, str]) -> dict[str, str]:
     """Return the environment after the user's login profile has run; unchanged if the shell fails or hangs."""
+    shell, command = environ.get("SHELL") or "/bin/sh", f"{running.PRINT_ENVIRONMENT}; echo {running.END}"
+    argv = [shell, "-l", "-i", "-c", command]
+    if shell.endswith("csh"):  # csh accepts -l only as its sole argument
+        argv = ["/bin/sh", "-c", 'echo "$1" | "$0" -l', shell, command]
     try:
-        resolved = _parse_environment(_run_login_shell(home, environ, home.clock.monotonic() + COMMAND_TIMEOUT_SECS))
+        resolved = running.parse_environment(b"".join(running.read_parts(argv, environ, paths.home_folder(environ))))
     except OSError:
         resolved = {}
     if "PATH" not in resolved:
         return dict(environ)
     folders = f"{resolved['PATH']}:{environ.get('PATH', os.defpath)}".split(":")  # /etc/profile may have reset it
     return resolved | {"PATH": ":".join(dict.fromkeys(folders))}
-
-
-def _run_login_shell(home: CommHome, environ: Mapping[str, str], deadline: float) -> bytes:
-    shell, command = environ.get("SHELL") or "/bin/sh", f"echo {_MARKER}; /usr/bin/env -0; echo {_MARKER}"
-    argv = [shell, "-l", "-i", "-c", command]
-    if shell.endswith("csh"):  # csh accepts -l only as its sole argument
-        argv = ["/bin/sh", "-c", 'echo "$1" | "$0" -l', shell, command]
-    marker, output, devnull = f"{_MARKER}\n".encode(), b"", subprocess.DEVNULL
-    with subprocess.Popen(
-        argv, env=environ, cwd=paths.home_folder(environ), start_new_session=True,
-        stdin=devnull, stdout=subprocess.PIPE, stderr=devnull,
-    ) as process:  # fmt: skip
-        # Read up to the second marker, not to EOF: a process started by the profile may keep the pipe open.
-        while process.stdout and len(output) < _OUTPUT_LIMIT and (remaining := deadline - home.clock.monotonic()) > 0:
-            ready = select.select([process.stdout], [], [], remaining)[0]
-            if not ready or not (chunk := os.read(process.stdout.fileno(), 1 << 16)):
-                break
-            output += chunk
-            if b"\0" + marker in output:
-                process.kill()
-                return output.partition(b"\0" + marker)[0].partition(marker)[2]
-        runner.signal_process_group(process.pid, signal.SIGKILL)
-    return b""
 
 
 def _read_ssh_auth_sock_from_tmux(environ: Mapping[str, str]) -> dict[str, str]:
@@ -151,9 +138,4 @@ def _read_ssh_auth_sock_from_tmux(environ: Mapping[str, str]) -> dict[str, str]:
     line = runner.run_and_capture_stdout(
         ["tmux", "show-environment", "SSH_AUTH_SOCK"], COMMAND_TIMEOUT_SECS, env=environ
     )
-    return {name: path for name, path in _parse_environment(os.fsencode(line)).items() if os.path.exists(path)}
-
-
-def _parse_environment(data: bytes) -> dict[str, str]:
-    pairs = (os.fsdecode(pair).partition("=") for pair in data.split(b"\0"))
-    return {name: value for name, equals, value in pairs if name and equals}
+    return {name: path for name, path in running.parse_environment(os.fsencode(line)).items() if os.path.exists(path)}

@@ -1,6 +1,6 @@
 """Builds the command line and environment for a terminal's agent, and selects the conversation to resume.
 
-An agent inherits the user's environment, minus the variables that identify another agent or terminal, a service's
+An agent inherits what the user's shell has, minus the variables that identify another agent or terminal, a service's
 sockets and secrets, and sot-tui's per-process variables. A missing program is reported before the start, with the
 folders that were searched.
 """
@@ -28,6 +28,7 @@ from sot_tui.engine.rows.resume import resuming
 from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
 from sot_tui.work import earlier_changes, project_environment, worktrees
+from sot_tui.work.shell.running import COMMANDS_VARIABLE
 from sot_tui.work.working_copy import setup_command
 from sot_tui.work.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries, find_working_copy
 
@@ -35,10 +36,11 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.rows.agent_shell import AgentShell
     from sot_tui.engine.rows.row import Row
 
 DEFAULT_ACCOUNT = "default"
-"""The name shown for Claude Code's default account."""
+"""The account that an agent uses when nothing is set. An empty name leaves the choice to the user's shell."""
 _NEVER_INHERITED = frozenset(
     {
         *(
@@ -69,9 +71,8 @@ _NEVER_INHERITED = frozenset(
         "COLORFGBG",
         "COLUMNS",
         "LINES",
-        # These configure sot-tui's own Python.
-        "PYTHONHOME",
-        "PYTHONPATH",
+        "PYTHONHOME",  # it would break our hooks
+        COMMANDS_VARIABLE,
     }
 )
 _NEVER_INHERITED_PREFIXES = ("STEWARD_", "LISTEN_", "TEXTUAL", "KITTY_", "ITERM_", "WEZTERM_", "GHOSTTY_", "ALACRITTY_")
@@ -146,7 +147,7 @@ class LaunchPlan:
 def plan_launch(
     home: CommHome,
     row: Row,
-    environ: Mapping[str, str],
+    shell: AgentShell,
     engine_info: EngineLocations,
     *,
     resumes: bool,
@@ -157,6 +158,7 @@ def plan_launch(
     With `resumes`, the agent continues the terminal's previous conversation, unless that conversation is empty.
     `project_env` is the environment of its worktree, if it has one.
     """
+    environ = shell.call.environ
     known = custom_agents.load_agent_definitions(home.disk, environ)
     table = known.tables.get(row.agent)
     if table is None or (row.agent in known.errors and table is not catalog.SHELL):
@@ -165,7 +167,7 @@ def plan_launch(
         )
     agent_env = build_environment(row, table, environ, engine_info, project_env)
     own_env = project_environment.strip_other_project_variables(environ, row.root)
-    searched = (own_env.get("PATH", ""), environ.get("PATH", os.defpath), engine_info.path)
+    searched = (own_env.get("PATH", ""), environ.get("PATH", os.defpath), shell.caller_path, engine_info.path)
     environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
         return LaunchPlan((_find_program(row.command[0], environ, *table.search), *row.command[1:]), agent_env)
@@ -177,6 +179,11 @@ def plan_launch(
     )
     forks = bool(row.past and row.past.fork)
     extra = arguments.select_arguments_for_restart(table, row.arguments) if resumes or row.past else row.arguments
+    added = _select_arguments_of_alias(table, shell.call.arguments, extra, is_first=not (resumes or row.past))
+    script = _choose_shell_script(table, shell, agent_env, row.account)
+    if script and (found := find_installed_program(table, environ)):  # the function looks for it by name
+        agent_env["PATH"] += f":{os.path.dirname(found)}"
+    extra = extra if script else (*added, *extra)
     selector = _build_conversation_arguments(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
     conversation = old_conversation or (
         str(uuid.uuid4()) if any("{id}" in word for word in (*table.start, *selector)) else ""
@@ -192,7 +199,7 @@ def plan_launch(
             home, table, agent_env, old_conversation, "" if row.past else row_folder
         )
         options = permission_modes.build_resume_arguments(table, options, mode)
-    program = _find_program(row.program or table.program, environ, *table.search)
+    program = script or _find_program(shell.call.program or row.program or table.program, environ, *table.search)
     head = (
         program,
         *_get_dedicated_server_flag(table, program, options, agent_env),
@@ -201,7 +208,9 @@ def plan_launch(
     )
     tail = (*filter(None, [table.first_prompt]), *positional)
     agent_env |= row_setup.build_launch_env_variables(home, table, agent_env)
-    setup = row_setup.build_launch_arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
+    setup = row_setup.build_launch_arguments(
+        home, table._replace(start=(*added, *options)), agent_env, row.cwd, conversation
+    )
     agent_argv, argv = (*head, *tail), (*head, *setup, *_pass_on_trust(row, agent_env), *tail)
     if table.server and not arguments.has_option_or_subcommand(
         table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))
@@ -217,6 +226,24 @@ def plan_launch(
         name = row.agent_name or generate_default_agent_address(row, table.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
     return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv)
+
+
+def _select_arguments_of_alias(table: AgentDefinition, added: Argv, own: Argv, *, is_first: bool) -> Argv:
+    """A permission mode that the user chose for this start replaces the one in their alias."""
+    if arguments.has_option_or_subcommand(table, own, table.options.modes):
+        added = arguments.strip_permission_mode(table, added)
+    return added if is_first else arguments.select_arguments_for_restart(table, added)
+
+
+def _choose_shell_script(table: AgentDefinition, shell: AgentShell, agent_env: Mapping[str, str], account: str) -> str:
+    """Return the program that runs the user's function for an agent, unless it would change the chosen account."""
+    name, call = table.folder_variable, shell.call
+    is_chosen = account or agent_env.get(name) != call.environ.get(name)
+    if not (name and is_chosen and name in shell.variables.definition):
+        return call.script
+    if call.is_wrapped:
+        raise AgentUnavailable(f"your shell's {table.program} sets {name} itself, so it cannot use another account")
+    return ""
 
 
 def _pass_on_trust(row: Row, agent_env: Mapping[str, str]) -> Argv:
@@ -284,11 +311,12 @@ def generate_default_agent_address(row: Row, joins_as: str, engine_info: EngineL
 
 
 def prepare_launch(
-    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EngineLocations, *, resumes: bool
+    home: CommHome, row: Row, shell: AgentShell, engine_info: EngineLocations, *, resumes: bool
 ) -> LaunchPlan:
     """Plan a launch and write the files that it needs. Raises AgentUnavailable and OSError."""
+    environ = shell.call.environ
     project_env, prefix = _prepare_checkout(row, environ, resumes=resumes)
-    launch = plan_launch(home, row, environ, engine_info, resumes=resumes, project_env=project_env)
+    launch = plan_launch(home, row, shell, engine_info, resumes=resumes, project_env=project_env)
     scripts.write_scripts_to_private_folder(home, _get_helper_scripts_folder(environ))
     row_setup.write_agent_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
     if row.account:
@@ -305,14 +333,15 @@ def prepare_launch(
         conversations.store_reported_conversation_id(
             home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder
         )
-    return replace(launch, argv=(*prefix, *launch.argv))
+    for_setup = {COMMANDS_VARIABLE: environ.get(COMMANDS_VARIABLE, "")} if prefix else {}
+    return replace(launch, argv=(*prefix, *launch.argv), environ=launch.environ | for_setup)
 
 
 def _prepare_checkout(row: Row, environ: Mapping[str, str], *, resumes: bool) -> tuple[dict[str, str] | None, Argv]:
     """Return the environment of a terminal's worktree, if it is in one, and the wrapper that runs its set-up."""
     with suppress(SotError):  # where git fails, the user needs a terminal all the more
         if copy := find_working_copy(row.cwd):
-            return copy.build_environment(environ), () if row.beside else setup_command.build_command_prefix(row.root)
+            return copy.adapt_environment(environ), () if row.beside else setup_command.build_command_prefix(row.root)
         if row.agent != catalog.SHELL.key and not (resumes or row.past or row.run):  # a successor inherits the work
             earlier_changes.record_earlier_changes(row.root)
     return None, ()
@@ -335,16 +364,6 @@ def find_installed_program(table: AgentDefinition, environ: Mapping[str, str]) -
         return _find_program(table.program, environ, *table.search)
     except AgentUnavailable:
         return ""
-
-
-def build_job_environment(home: CommHome, agent: str, environ: Mapping[str, str], row: Row | None) -> dict[str, str]:
-    """Return the environment for an agent that runs without a terminal, under the account of `row`."""
-    table = custom_agents.load_agent_definitions(home.disk, environ).tables[agent]
-    inherited = {name: value for name, value in environ.items() if _is_inherited_variable(name)}
-    inherited |= {name: expand_home(value, environ) for name, value in table.environment}
-    if row and row.account and table.accounts:
-        inherited[table.folder_variable] = get_account_config_folder(environ, row.account)
-    return inherited
 
 
 def _select_conversation_to_resume(
@@ -380,7 +399,7 @@ def build_environment(
 ) -> dict[str, str]:
     source = project_env or project_environment.strip_other_project_variables(environ, row.root)
     own = WORKTREE_VARIABLES if project_env else ()
-    inherited = {name: value for name, value in source.items() if name in own or _is_inherited_variable(name)}
+    inherited = {name: value for name, value in source.items() if name in own or is_inherited_variable(name)}
     # The user may start Claude Code manually in any row.
     inherited |= {
         name: expand_home(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)
@@ -397,8 +416,7 @@ def build_environment(
         **({"SOT_COMM_NAME": row.agent_name} if row.agent_name else {}),
         **_TERMINAL,
     }
-    if row.account and table.accounts:
-        row_variables[table.folder_variable] = get_account_config_folder(environ, row.account)
+    inherited = choose_account(table, inherited, row.account)
     local = f"{paths.home_folder(environ)}/.local/bin"
     searched = inherited.get("PATH", os.defpath)
     # Our own folders go last, as a fallback for rows with no other `sot-tui` or `comm-poll.sh`.
@@ -420,18 +438,30 @@ def get_address_file_path(engine_info: EngineLocations, row_id: str) -> str:
 
 def get_account_config_folder(environ: Mapping[str, str], account: str) -> str:
     """Return the config folder of a Claude Code account."""
+    if account == DEFAULT_ACCOUNT:
+        return catalog.DEFAULT.default_folder(environ)
     return f"{expand_home(catalog.DEFAULT.accounts, environ)}/{account}"
+
+
+def choose_account(table: AgentDefinition, environ: Mapping[str, str], account: str) -> dict[str, str]:
+    """Return an environment in which an agent uses the named account."""
+    chosen = dict(environ)
+    if account == DEFAULT_ACCOUNT and table.accounts:
+        chosen.pop(table.folder_variable, None)  # even the default path would move its login
+    elif account and table.accounts:
+        chosen[table.folder_variable] = get_account_config_folder(environ, account)
+    return chosen
 
 
 def list_accounts(environ: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the name and folder of each Claude Code account on this machine, the default account first."""
     return [
-        (DEFAULT_ACCOUNT, catalog.DEFAULT.config_folder(environ)),
+        (DEFAULT_ACCOUNT, catalog.DEFAULT.default_folder(environ)),
         *catalog.list_account_folders(catalog.DEFAULT, environ).items(),
     ]
 
 
-def _is_inherited_variable(name: str) -> bool:
+def is_inherited_variable(name: str) -> bool:
     if name.startswith("SOT_"):
         return name in _SHARED_SOT_VARIABLES
     return name not in _NEVER_INHERITED and not name.startswith(_NEVER_INHERITED_PREFIXES)

@@ -133,7 +133,7 @@ def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewT
         agent_name=planned.handle,
         task=request.task.strip().split("\n", 1)[0][:TASK_CHARS],
         title=request.title[:TASK_CHARS],
-        account="" if request.account == launch.DEFAULT_ACCOUNT else request.account,
+        account=request.account,
         command=request.command,
         folder=planned.folder,
         asker=request.asker,

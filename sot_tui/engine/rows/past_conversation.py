@@ -14,7 +14,7 @@ from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.rows import StartRowResult
-from sot_tui.engine.rows import environment_origin, launch, start_checks
+from sot_tui.engine.rows import agent_shell, environment_origin, launch, start_checks
 from sot_tui.engine.rows.row import Row, TerminalRequestRefused
 from sot_tui.session import identity, spawning
 from sot_tui.session.handle_owners import AddressOwnerLookup
@@ -44,13 +44,8 @@ def validate_and_fill_resume_request(
         return refused
     try:
         row = Row("", "", "", request.root, 0, request.agent, past=past)
-        launch.plan_launch(
-            home,
-            row,
-            environment_origin.resolve_agent_environment(home, environ, request.asker),
-            engine_info,
-            resumes=False,
-        )
+        caller_env = environment_origin.resolve_agent_environment(home, environ, request.asker)
+        launch.plan_launch(home, row, agent_shell.read_for_terminal(home, caller_env, row), engine_info, resumes=False)
     except launch.AgentUnavailable as unavailable:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
     accounts = {os.path.realpath(folder): name for name, folder in catalog.list_account_folders(table, environ).items()}

@@ -88,6 +88,8 @@ class Row:
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
     past: PastConversation | None = None
     """The conversation to resume at the next start. Not saved."""
+    notes: tuple[str, ...] = ()
+    """What the last start could not take from the user's shell. Not saved."""
 
     @property
     def cwd(self) -> str:

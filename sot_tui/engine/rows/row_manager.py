@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.rows import capsule_start, launch, row_handles, start_checks
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.rows.agent_shell import AgentShell
     from sot_tui.engine.rows.capsule_client import CapsuleStatus
 
 
@@ -147,10 +149,12 @@ class RowManager:
     ) -> Row | TerminalRequestRefused:
         """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
         environ = caller_env or await self.capsules.resolve_agent_environment(spec.asker)
+        spec = replace(spec, agent=spec.agent or (catalog.DEFAULT if spec.autostart_claude else catalog.SHELL).key)
+        shell = await self.capsules.read_shell(environ, spec)
         async with self._create_lock:
             present = self.list_rows()
             checked = await self._blocking(
-                lambda: start_checks.validate_new_terminal(self._home, environ, self.engine_info, present, spec)
+                lambda: start_checks.validate_new_terminal(self._home, shell, self.engine_info, present, spec)
             )
             if isinstance(checked, TerminalRequestRefused):
                 return checked
@@ -163,15 +167,15 @@ class RowManager:
                 previous = managed.row
                 managed.row, managed.environ, managed.size = checked, environ, spec.size
                 self._table.by_id[checked.id] = managed
-                refused = await self._save_and_start_terminal(managed)
+                refused = await self._save_and_start_terminal(managed, shell)
                 if refused is not None:
                     await self._undo_terminal_creation(managed, previous if before else None)
                     return refused
         self._monitor.watch(managed)
         self._table.notify_listeners("created", managed.row)
-        for shell in self.list_rows():
-            if spec.replaces_ended and ended and shell.beside == ended.cwd:
-                await self.change_launch_settings(shell.id, beside=checked.id)
+        for side in self.list_rows():
+            if spec.replaces_ended and ended and side.beside == ended.cwd:
+                await self.change_launch_settings(side.id, beside=checked.id)
         return managed.row
 
     async def _remove_ended_terminal(self, old: Row) -> TerminalRequestRefused | None:
@@ -304,13 +308,15 @@ class RowManager:
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
-    async def _save_and_start_terminal(self, managed: ManagedTerminal) -> TerminalRequestRefused | None:
+    async def _save_and_start_terminal(
+        self, managed: ManagedTerminal, shell: AgentShell
+    ) -> TerminalRequestRefused | None:
         row = managed.row
         try:
             await self._blocking(lambda: self._store.save(row))
         except OSError as error:
             return TerminalRequestRefused("persist_failed", f"agent '{row.slug}' could not be saved: {error.strerror}")
-        return await self.capsules.start_capsule(managed, resumes=False)
+        return await self.capsules.start_capsule(managed, resumes=False, shell=shell)
 
     async def _undo_terminal_creation(self, managed: ManagedTerminal, previous: Row | None) -> None:
         row = managed.row

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.command_types.rows import ResumeCommandLine
-from sot_tui.engine.rows import launch
+from sot_tui.engine.rows import environment_origin, launch
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
     Row,
@@ -15,6 +15,7 @@ from sot_tui.engine.rows.row import (
     TerminalRequestRefused,
     build_unknown_terminal_refusal,
 )
+from sot_tui.work.project_environment import strip_other_project_variables
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -42,10 +43,8 @@ class RowRestarts:
                     "capsule_not_ready", f"agent '{managed.row.slug}' has not ended (phase: {phase.value})"
                 )
             managed.crashes.clear()
-            managed.environ, managed.size = (
-                await self._capsules.resolve_agent_environment(caller_pid),
-                size or managed.size,
-            )
+            managed.environ = await self._capsules.resolve_restart_environment(managed.row, caller_pid)
+            managed.size = size or managed.size
             refused = await self._capsules.start_capsule(managed, resumes=bool(managed.row.run))
         return refused or managed.row
 
@@ -66,7 +65,7 @@ class RowRestarts:
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
                 )
-            managed.environ = await self._capsules.resolve_agent_environment(caller_pid)
+            managed.environ = await self.choose_successor_environment(key, managed.row.agent, caller_pid)
             try:
                 await self._blocking(partial(copy_conversation, managed.environ))
                 await self._table.save_changes(managed, account=account)
@@ -87,21 +86,32 @@ class RowRestarts:
                 return build_unknown_terminal_refusal(key)
             if stop_error := await self._capsules.stop_agent_and_verify_exit(managed, "handed over"):
                 return TerminalRequestRefused("capsule_end_not_reached", stop_error)
+            environ = await self.choose_successor_environment(key, changes["agent"], caller_pid)
             try:
                 await self._table.save_changes(managed, **changes)
             except OSError as error:
                 return TerminalRequestRefused("persist_failed", f"the terminal could not be saved: {error.strerror}")
             notify_test_of_race_point("row.replaced")
             managed.crashes.clear()
-            managed.environ = await self._capsules.resolve_agent_environment(caller_pid)
+            managed.environ = environ
             return await self._capsules.start_capsule(managed, resumes=resumes)
+
+    async def choose_successor_environment(self, key: str, agent: str, caller_pid: int) -> Mapping[str, str]:
+        """The work keeps its provider. Only an agent of another kind gets more variables from the caller."""
+        caller_env = await self._capsules.resolve_agent_environment(caller_pid)
+        if not (managed := self._table.find(key)):
+            return caller_env
+        strip = partial(strip_other_project_variables, caller_env, managed.row.root)
+        more = {} if agent == managed.row.agent else await self._blocking(strip)
+        return more | environment_origin.continue_in_session(managed.environ, caller_env)
 
     async def build_resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
         """Return the command that would resume an agent, for display, or an error message."""
         if (managed := self._table.find(key)) is None:
             return ResumeCommandLine("", build_unknown_terminal_refusal(key).sentence)
         row, environ = managed.row, await self._capsules.resolve_agent_environment(caller_pid)
-        plan = partial(launch.plan_launch, self._home, row, environ, self._capsules.engine_info, resumes=bool(row.run))
+        shell = await self._capsules.read_shell(environ, row)
+        plan = partial(launch.plan_launch, self._home, row, shell, self._capsules.engine_info, resumes=bool(row.run))
         try:
             return ResumeCommandLine((await self._blocking(plan)).display_command)
         except launch.AgentUnavailable as error:

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.rows.agent_shell import AgentShell
 
 _SLUG_IN_ID = 40
 """Maximum characters of the slug in a row id. The number after them makes the id unique."""
@@ -31,12 +32,13 @@ _SLUG_CHARS = 200
 
 def validate_new_terminal(
     home: CommHome,
-    environ: Mapping[str, str],
+    shell: AgentShell,
     engine_info: launch.EngineLocations,
     existing: Sequence[Row],
     spec: NewTerminalSpec,
 ) -> Row | TerminalRequestRefused:
     """Return the agent terminal (row) to create, or the first reason to refuse it."""
+    environ = shell.call.environ
     if refused := check_folder_path_valid(spec.root) or _check_folder_inside_project(spec):
         return refused
     if spec.beside:
@@ -60,7 +62,7 @@ def validate_new_terminal(
         label=spec.label,
         root=spec.root,
         created=int(home.clock.now()),
-        agent=spec.agent or (catalog.DEFAULT if spec.autostart_claude else catalog.SHELL).key,
+        agent=spec.agent,
         agent_name=spec.agent_name,
         task=spec.task,
         title=spec.title,
@@ -73,7 +75,7 @@ def validate_new_terminal(
         phase=TerminalPhase.STARTING,
     )
     others = [other for other in existing if other is not same]
-    return _check_agent_can_start(home, environ, engine_info, row) or _resolve_address_conflict(
+    return _check_agent_can_start(home, shell, engine_info, row) or _resolve_address_conflict(
         row, others, engine_info, names.get_case_preserved_host_name(environ, home.procs)
     )
 
@@ -192,11 +194,11 @@ def _check_terminal_spec_fields(spec: NewTerminalSpec, environ: Mapping[str, str
     if spec.agent_name and not names.is_file_safe_handle(spec.agent_name):
         message = f'invalid agent_name "{spec.agent_name}" (want 1-64 chars of [A-Za-z0-9._-])'
         return TerminalRequestRefused("bad_agent_name", message)
-    if spec.agent and not catalog.is_known_agent(spec.agent, environ):
+    if not catalog.is_known_agent(spec.agent, environ):
         return TerminalRequestRefused(
             "bad_agent", f"unknown agent kind '{spec.agent}' (want {' | '.join(catalog.BUILT_IN)})"
         )
-    if spec.arguments and (spec.agent == catalog.SHELL.key or not (spec.agent or spec.autostart_claude)):
+    if spec.arguments and spec.agent == catalog.SHELL.key:
         return TerminalRequestRefused("bad_arguments", "a shell takes no arguments")
     if problem := arguments.find_agent_start_argument_error(
         catalog.get_agent_definition(spec.agent), spec.arguments, from_user=True
@@ -210,17 +212,19 @@ def _check_terminal_spec_fields(spec: NewTerminalSpec, environ: Mapping[str, str
 
 
 def _check_agent_can_start(
-    home: CommHome, environ: Mapping[str, str], engine_info: launch.EngineLocations, row: Row
+    home: CommHome, shell: AgentShell, engine_info: launch.EngineLocations, row: Row
 ) -> TerminalRequestRefused | None:
+    environ = shell.call.environ
     try:
-        launch.plan_launch(home, row, environ, engine_info, resumes=False)
+        launch.plan_launch(home, row, shell, engine_info, resumes=False)
     except launch.AgentUnavailable as error:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(error), cause=error.missing_program)
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
         return TerminalRequestRefused("state_root_inside_project", f"the state root lies inside the project: {folder}")
     login = launch.get_account_config_folder(environ, row.account)
-    if row.account and (not catalog.get_agent_definition(row.agent).accounts or not os.path.isdir(login)):
+    exists = catalog.get_agent_definition(row.agent).accounts and os.path.isdir(login)
+    if row.account not in {"", launch.DEFAULT_ACCOUNT} and not exists:
         return TerminalRequestRefused(
             "unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}"
         )

@@ -70,7 +70,8 @@ async def start_terminal(
         except SotError as error:
             log_warnings(core, [error.message])
     handle_text = f" of @{plan.handle}" if plan.handle else ""
-    return StartRowResult(good=True, sentence=f"started agent '{row.label}'{handle_text} in {row.cwd}", row=row.id)
+    sentence = f"started agent '{row.label}'{handle_text} in {row.cwd}"
+    return StartRowResult(good=True, sentence=sentence, row=row.id, warnings=row.notes)
 
 
 def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:

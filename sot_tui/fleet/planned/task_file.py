@@ -20,6 +20,19 @@ WAITING, STARTING, FAILED, RUNNING = "waiting", "starting", "failed", "running"
 _FILE_BYTES = 1 << 26
 
 
+class KeptEnvironment(NamedTuple):
+    """How to find the planner's environment again. It has no variable's value."""
+
+    pid: int = 0
+    """The process that holds the variables, if it also has the `token`."""
+    token: str = ""
+    shell: str = ""
+    """Empty if the shell could not be asked."""
+    names: tuple[str, ...] = ()
+    set_by_hand: tuple[str, ...] = ()
+    """Those to which a new shell gives another value."""
+
+
 class StoredTask(NamedTuple):
     task: PlannedTask
     stage: str = WAITING
@@ -37,6 +50,9 @@ class StoredTask(NamedTuple):
     variables: tuple[tuple[str, str], ...] = ()
     """The few variables of the planner's environment that choose programs and accounts. None holds a secret."""
     size: tuple[int, int] | None = None
+    environment: KeptEnvironment = KeptEnvironment()
+    lacks: str = ""
+    """Why it was held for its environment. If the user starts it all the same, this is no obstacle."""
 
 
 class TaskFileContents(NamedTuple):
@@ -49,8 +65,12 @@ class TaskFileContents(NamedTuple):
         return {stored.task.id: stored.task for stored in self.tasks if stored.stage != RUNNING}
 
 
+def task_file_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/tasks.json"
+
+
 def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/tasks.json", _FILE_BYTES)
+    return JsonFile(home.disk, task_file_path(environ), _FILE_BYTES)
 
 
 def read_task_file(home: CommHome, environ: Mapping[str, str]) -> TaskFileContents:

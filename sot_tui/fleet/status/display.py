@@ -52,6 +52,8 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
     elif agent.stuck_queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
         queue = agent.stuck_queue
         summary = f"a prompt was not delivered: {queue.waiting}" if queue.waiting else queue.paused
+    elif agent.stuck_queue and state is State.INTERRUPTED and agent.stuck_queue.paused.startswith("held: "):
+        summary = agent.stuck_queue.paused
     if (retry := agent.queue.continuation) and retry.retry and derived.is_temporary_stop and derived.until < retry.at:
         summary = f"retry {retry.retry} of {retry.max_retries} at {format_local_time(retry.at, now)}: {derived.summary}"
     if derived.is_doubted:

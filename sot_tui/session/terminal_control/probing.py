@@ -90,7 +90,8 @@ def _find_or_create_probe_terminal(
         "task": "",
         "boot": True,
     }
-    return rows.create_terminal(daemon, request)
+    created = rows.create_terminal(daemon, request)
+    return created if isinstance(created, TerminalRequestFailure) else created[0]
 
 
 def _make_probe_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:

@@ -13,6 +13,7 @@ from sot_tui.work.merge.context import (
     MergeStoppedError,
     run_cancellable_command,
 )
+from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.working_copy import disposable, isolation, question, teardown
 from sot_tui.work.worktrees import join_names_with_limit
 
@@ -80,7 +81,7 @@ class ScratchCommands:
         if cause := isolation.find_shared_install(scratch.working_copy, command, scratch.command_environ):
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The {step.value} was refused: {cause}")
         self._needs_teardown = True
-        argv, environ = ("/bin/sh", "-c", command), scratch.command_environ
+        argv, environ = prepare_command(command, scratch.command_environ, scratch.path)
         # A server that the set-up starts is for the check, if a teardown will stop it.
         serves_check = step is _SETUP and bool(self._plan.settings.teardown)
         return run_cancellable_command(

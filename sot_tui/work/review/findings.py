@@ -60,15 +60,17 @@ def build_prompt(task: str, patch: str) -> str:
     return f"{_INSTRUCTIONS}\n# The task\n\n{task or 'It is not known.'}\n\n# The diff\n\n{patch}"
 
 
-def convert_answer(answer: Any, author: str, files: Sequence[FileDiff], snapshot: str) -> list[ReviewComment]:
+def convert_answer(
+    answer: Any, author: str, files: Sequence[FileDiff], snapshot: str, note: str = ""
+) -> list[ReviewComment]:
     """Return the summary and the findings, most severe first, as comments without ids. Raises RefusedError.
 
-    `snapshot` is the absolute path of the copy that the reviewer read.
+    `snapshot` is the absolute path of the copy that the reviewer read, and `note` opens the summary.
     """
     if not _has_fields(answer, summary=str, findings=list) or not all(map(_is_finding, answer["findings"])):
         raise RefusedError("its answer was not a list of findings")
     findings = sorted(answer["findings"], key=lambda finding: SEVERITIES.index(finding["severity"]))
-    overview = _clean_text(answer["summary"])
+    overview = _clean_text(f"{note} {answer['summary']}")
     if len(findings) > MAX_FINDINGS:
         overview = f"Only the {MAX_FINDINGS} most severe of {len(findings):,} findings were kept. {overview}"
     comments = [ReviewComment(text=overview, author=author)] if overview else []

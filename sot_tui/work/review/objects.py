@@ -21,7 +21,7 @@ from sot_tui.work.review.store import reviews_folder
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from tempfile import TemporaryDirectory
 
     from sot_tui.work.changes import GitSnapshot
@@ -63,7 +63,7 @@ class ReviewDiffReader:
         content = self._create_git_reader(work_tree).read_output_bytes("cat-file", "blob", blob)
         return diff.decode_file_content(content).removesuffix("\n").split("\n")
 
-    def export_files(self, snapshot: GitSnapshot, target: str) -> None:
+    def export_files(self, snapshot: GitSnapshot, target: str, is_wanted: Callable[[str], bool]) -> None:
         """Write a snapshot's files to a new folder. A link becomes a text file, so that none leads out of it."""
         reader = self._create_git_reader(snapshot.work_tree, _EXPORT_TIMEOUT_S)
         reader.environ |= {"GIT_INDEX_FILE": f"{target}.index", "GIT_LFS_SKIP_SMUDGE": "1"}
@@ -71,7 +71,9 @@ class ReviewDiffReader:
         reader.read_output_bytes(*options, "read-tree", "--no-recurse-submodules", snapshot.tree)
         names = os.fsdecode(reader.read_output_bytes(*options, "ls-files", "-z")).split("\0")[:-1]
         # A sparse clone may not have the contents of the files that it leaves out.
-        present = git.join_with_nul(name for name in names if os.path.lexists(f"{reader.folder}/{name}"))
+        present = git.join_with_nul(
+            name for name in filter(is_wanted, names) if os.path.lexists(f"{reader.folder}/{name}")
+        )
         os.mkdir(target)
         reader.read_output_bytes(*options, "checkout-index", f"--prefix={target}/", "-z", "--stdin", stdin=present)
         os.unlink(f"{target}.index")

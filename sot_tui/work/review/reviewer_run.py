@@ -1,7 +1,8 @@
 """Has an agent review a copy of a folder's work. Nothing is written to the folder or its repository.
 
 The copy has no `.git`, and lies one level below the folder in which the reviewer runs. So the reviewer loads none of
-the project's settings, hooks or MCP servers, which the work under review may have changed.
+the project's settings, hooks or MCP servers, which the work under review may have changed. Files that it may not read
+are in neither the copy nor the diff.
 """
 
 from __future__ import annotations
@@ -12,17 +13,21 @@ import time
 from contextlib import closing, suppress
 
 from sot_tui.agents import catalog
-from sot_tui.agents.reviewers import REVIEWERS
+from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
+from sot_tui.agents.reviewers import REVIEWERS, ReviewerStart
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
+from sot_tui.work.project_environment import find_checkout_above
 from sot_tui.work.review import findings
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewedVersion
+from sot_tui.work.working_copy.environment import find_working_copy
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
     from typing import BinaryIO
 
 TIMEOUT_SECS, MAX_OUTPUT_BYTES = 1800, 32 << 20
@@ -37,6 +42,10 @@ class ReviewTask(NamedTuple):
     """What the author was asked to do."""
     scratch: str
     """A folder that does not exist yet. It is removed afterwards."""
+    arguments: tuple[str, ...] = ()
+    """Those with which the user starts the reviewing agent in this project."""
+    cwd: str = ""
+    """The author's folder, if that is below `folder`."""
 
 
 class ReviewResult(NamedTuple):
@@ -57,25 +66,45 @@ def run_review(task: ReviewTask, raise_if_cancelled: Callable[[], object]) -> Re
             files = reader.build_diff(snapshot, DiffRange.SINCE_BASE, ReviewedVersion()).files
             if not files:
                 return ReviewResult(error="there are no changes to review", version=version)
+            agent = locate_agent(task.reviewer, os.environ, task.arguments, task.cwd or task.folder)
+            denied, changed = DeniedFiles(agent), [entry.file for entry in files]
+            left_out = {file.path for file in changed if file.path in denied or (file.old_path or file.path) in denied}
+            if not (files := tuple(entry for entry in files if entry.file.path not in left_out)):
+                return ReviewResult(error="your rules deny reading every changed file", version=version)
             os.makedirs(task.scratch, 0o700)
-            reader.export_files(snapshot, copy)
+            reader.export_files(snapshot, copy, lambda name: name not in left_out and name not in denied)
         error_prefix = f"{name}: "
-        answer = _ask_reviewer(task, findings.format_diff(files), raise_if_cancelled)
-        return ReviewResult(tuple(findings.convert_answer(answer, name, files, os.path.realpath(copy))), "", version)
+        answer = _ask_reviewer(task, agent, findings.format_diff(files), raise_if_cancelled)
+        note = f"Not reviewed, as your rules deny reading them: {join_names_with_limit(sorted(left_out), 5)}."
+        comments = findings.convert_answer(answer, name, files, os.path.realpath(copy), note if left_out else "")
+        return ReviewResult(tuple(comments), "", version)
     except (SotError, OSError) as error:
         return ReviewResult(error=sanitize_line(error_prefix + describe_error(error), _ERROR_CHARS), version=version)
     finally:
         shutil.rmtree(task.scratch, ignore_errors=True)
+        with suppress(OSError):
+            os.unlink(f"{task.scratch}.json")
 
 
-def _ask_reviewer(task: ReviewTask, patch: str, raise_if_cancelled: Callable[[], object]) -> object:
+def locate_agent(key: str, environ: Mapping[str, str], arguments: tuple[str, ...], cwd: str) -> AgentInProject:
+    """Find the folders whose settings apply to an agent in `cwd`. Raises RefusedError if git fails."""
+    cwd = os.path.realpath(cwd)
+    top, copy = find_checkout_above(cwd) or cwd, find_working_copy(cwd)
+    folders, main = tuple(dict.fromkeys((top, cwd))), copy.main if copy and copy.main else top
+    return AgentInProject(key, environ, arguments, folders, tuple(main + one.removeprefix(top) for one in folders))
+
+
+def _ask_reviewer(
+    task: ReviewTask, agent: AgentInProject, patch: str, raise_if_cancelled: Callable[[], object]
+) -> object:
     from tempfile import TemporaryFile  # noqa: PLC0415  (slow to import)
 
     reviewer, schema_path = REVIEWERS[task.reviewer], f"{task.scratch}/schema.json"
     for path, text in ((schema_path, json.dumps(findings.SCHEMA)), (f"{task.scratch}/{findings.DIFF_FILE}", patch)):
         with open(path, "w", encoding="utf-8", errors="replace") as file:
             file.write(text)
-    arguments = reviewer.build_arguments(task.program, schema_path)
+    os.close(os.open(f"{task.scratch}.json", os.O_CREAT | os.O_EXCL, 0o600))
+    arguments = reviewer.build_arguments(ReviewerStart(agent, task.program, schema_path, f"{task.scratch}.json"))
     with TemporaryFile() as prompt, TemporaryFile() as output, TemporaryFile() as errors:
         prompt.write(findings.build_prompt(task.task, patch).encode(errors="replace"))
         prompt.seek(0)

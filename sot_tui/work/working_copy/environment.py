@@ -1,7 +1,7 @@
 """The one rule for the environment in a worktree, shared by its agent, shell, set-up, check and teardown.
 
-It is the user's environment, in which whatever leads to another checkout of the repository leads to this worktree
-instead, and nothing names an environment of the user's that an installer would write to.
+It is what the user's shell has in the main checkout. Whatever leads to another checkout of the repository leads to this
+worktree instead, and nothing names an environment of the user's that an installer would write to.
 """
 
 from __future__ import annotations
@@ -9,10 +9,12 @@ from __future__ import annotations
 import os
 from itertools import takewhile
 
+from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project_environment, worktrees
 from sot_tui.work.project_environment import find_checkout_above, holds_home
+from sot_tui.work.shell import variables, versions
 from sot_tui.work.working_copy import ports, python_environments
 from sot_tui.work.working_copy.python_startup import sitecustomize
 
@@ -36,6 +38,8 @@ class WorkingCopy(NamedTuple):
     top: str
     git_folder: str
     others: tuple[str, ...]
+    main: str = ""
+    """The main checkout; empty if the repository is bare."""
 
     def find_other_checkout(self, path: str) -> str:
         """Return the other checkout that an absolute path leads into, or ""."""
@@ -49,9 +53,34 @@ class WorkingCopy(NamedTuple):
         return any(sitecustomize.has_install_from(site, self.top, self.others) for site in sites)
 
     def build_environment(self, environ: Mapping[str, str]) -> dict[str, str]:
-        """Return the environment for a command in this worktree. Raises OSError or RefusedError."""
+        """Return a caller's environment for the project's commands. It runs the user's shell, so keep the result.
+
+        Pass it to `shell.commands.prepare_command`. Raises OSError or RefusedError.
+        """
+        found = self.read_shell(environ, self.top)
+        notes = (*found.notes, *versions.list_unmet_wishes(found.environ, self.top, self.top))
+        return self.adapt_environment(found.environ) | ({variables.NOTES_VARIABLE: "\n".join(notes)} if notes else {})
+
+    def read_shell(self, environ: Mapping[str, str], folder: str, program: str = "") -> variables.ShellVariables:
+        """Ask the shell in the main checkout, since direnv and mise trust folders by their path."""
+        root, source = self.main or self.top, (self.main or self.top) + folder.removeprefix(self.top)
+        has_envrc = any(os.path.exists(f"{place}/.envrc") for place in (folder, self.top))
+        if has_envrc and versions.is_envrc_allowed(environ, folder):
+            root, source = self.top, folder
+        is_related = sitecustomize.is_inside(environ.get("PWD", ""), self.top) or self._find_environment_to_borrow(
+            environ
+        )
+        source = source if os.path.isdir(source) else root
+        found = variables.read_shell_variables(environ, source, "" if is_related else root, program)
+        if not found.notes and versions.ask_for_other_versions(folder, source):
+            known, own = found.environ["PATH"].split(":"), variables.read_shell_variables(found.environ, folder, "")
+            _prepend(found.environ, "PATH", *(entry for entry in own.environ["PATH"].split(":") if entry not in known))
+        return found
+
+    def adapt_environment(self, environ: Mapping[str, str]) -> dict[str, str]:
+        """Make an environment from `read_shell` run this worktree's code. Raises OSError or RefusedError."""
         redirected = {
-            name: self._redirect_search_path(value) if name.endswith("PATH") or name in _SOURCE_VARIABLES else value
+            name: self._redirect_variable(environ, name)
             for name, value in environ.items()
             if not (name in _OUTPUT_VARIABLES and value.startswith("/"))
         }
@@ -74,6 +103,18 @@ class WorkingCopy(NamedTuple):
             _prepend(result, "PYTHONPATH", python_environments.STARTUP_FOLDER)
             _prepend(result, "PATH", *(f"{self.top}/{name}/bin" for name in VENV_FOLDERS))
         return result
+
+    def _redirect_variable(self, environ: Mapping[str, str], name: str) -> str:
+        value = environ[name]
+        if name.endswith("PATH") or name in _SOURCE_VARIABLES:
+            return self._redirect_search_path(value)
+        if name == "DIRENV_DIR":  # or its variables would count as another project's
+            return f"-{self._redirect_search_path(value.removeprefix('-'))}"
+        if self.find_other_checkout(value) and project_environment.is_set_by(environ, name):  # as in `ROOT=$PWD`
+            is_account = any(name == table.folder_variable for table in catalog.BUILT_IN.values())
+            if not is_account and os.path.exists(own := self._redirect_search_path(value)):
+                return own
+        return value
 
     def _redirect_search_path(self, value: str) -> str:
         entries = []
@@ -109,7 +150,8 @@ def _prepend(environ: dict[str, str], name: str, *folders: str) -> None:
 
 def describe_working_copy(repo: git.Repository, top: str, git_folder: str) -> WorkingCopy:
     checkouts = (os.path.realpath(tree.path) for tree in (repo.main, *repo.linked) if not tree.bare)
-    return WorkingCopy(top, git_folder, tuple(path for path in checkouts if path != top and not holds_home(path)))
+    others = tuple(path for path in checkouts if path != top and not holds_home(path))
+    return WorkingCopy(top, git_folder, others, "" if repo.main.bare else os.path.realpath(repo.main.path))
 
 
 def find_working_copy(folder: str) -> WorkingCopy | None:

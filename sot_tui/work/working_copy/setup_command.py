@@ -11,6 +11,8 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, ignored_files, project, worktrees
+from sot_tui.work.shell.commands import prepare_command
+from sot_tui.work.shell.running import COMMANDS_VARIABLE
 from sot_tui.work.working_copy import approval, disposable, environment, isolation
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
@@ -19,7 +21,9 @@ if TYPE_CHECKING:
 
 PENDING_FILE = "sot-tui-not-set-up"
 """An empty file that exists in a worktree's git folder until its set-up has succeeded."""
-_WRAPPER = '"$1" -E -P -m sot_tui.work.working_copy.setup_command "$2" || exit; shift 2; exec "$@"'
+_WRAPPER = (
+    f'"$1" -E -P -m sot_tui.work.working_copy.setup_command "$2" || exit; shift 2; unset {COMMANDS_VARIABLE}; exec "$@"'
+)
 _ASKING = f"blocked:kind=question:msg={b2a_base64(b'Run the new set-up command?', newline=False).decode()}"
 
 
@@ -38,19 +42,21 @@ def ask_for_approval(top: str) -> str:
     return approval.ask_in_terminal(git.find_common_git_folder(top), "set-up", lambda: read_pending_command(top)) or ""
 
 
-def run_setup(top: str, command: str, run: Callable[[tuple[str, ...], dict[str, str]], int]) -> int:
+def run_setup(
+    top: str, command: str, run: Callable[[tuple[str, ...], dict[str, str]], int], *, asks_shell: bool = True
+) -> int:
     """Run a worktree's set-up with `run(argv, environ)`, and return its exit code. Raises SotError or OSError."""
     copy = environment.find_working_copy(top)
     if copy is None:
         raise RefusedError(f"{top} is no longer a worktree")
-    environ = copy.build_environment(os.environ) | {git.SETUP_VARIABLE: "1"}
+    environ = (copy.build_environment if asks_shell else copy.adapt_environment)(os.environ) | {git.SETUP_VARIABLE: "1"}
     if cause := isolation.find_shared_install(copy, command, environ):
         raise RefusedError(f"The set-up was refused: {cause}")
     for warning in ignored_files.copy_project_files(ignored_files.find_source_checkout(top), top):
         _print(warning)  # the settings may be newer than the worktree
     _print(f"Setting up: {command}")
     with disposable.record_new_files(top):
-        code = run(("/bin/sh", "-c", command), environ)
+        code = run(*prepare_command(command, environ, top))
     if not code:
         with suppress(FileNotFoundError):
             os.unlink(f"{copy.git_folder}/{PENDING_FILE}")
@@ -78,7 +84,10 @@ def _set_up_in_terminal(top: str) -> int:
         _report_state(_ASKING)
         command = ask_for_approval(top)
     _report_state("clear")
-    code = run_setup(top, command, lambda argv, environ: subprocess.call(argv, cwd=top, env=environ)) if command else 0
+    if not command:
+        return 0
+    # This terminal's environment already comes from the shell.
+    code = run_setup(top, command, lambda argv, environ: subprocess.call(argv, cwd=top, env=environ), asks_shell=False)
     if code:
         _print(f"Set-up failed (exit {code}). Run again to retry. To change it, {HOW_TO_ANSWER}.")
     return code

@@ -8,6 +8,7 @@ import time
 from sot_tui.base.errors import RefusedError
 from sot_tui.work import git, project
 from sot_tui.work.merge.context import OutputTail
+from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.working_copy import approval, disposable, environment, setup_command
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
@@ -49,8 +50,9 @@ def run_teardown(top: str, command: str, environ: dict[str, str]) -> str:
         if time.monotonic() > deadline:
             raise TimeoutError
 
+    argv, environ = prepare_command(command, environ, top)
     try:
-        code = project.run_program(("/bin/sh", "-c", command), top, environ, on_output, stop_children=True)
+        code = project.run_program(argv, top, environ, on_output, stop_children=True)
     except TimeoutError:
         return f"teardown did not finish within {TIMEOUT_S} s"
     return ": ".join((f"teardown failed (exit {code})", *tail.get_last_lines()[-1:])) if code else ""

@@ -12,6 +12,7 @@ from hypothesis import example, given, settings, strategies as st
 
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows import launch, new_row, start_checks, store
+from sot_tui.engine.rows.agent_shell import AgentShell
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.session import joining
 from tests.support.e2e.cli_sandbox import CliSandbox
@@ -40,7 +41,7 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
             assert not isinstance(plan, TerminalRequestRefused)
             place = launch.EngineLocations(host="box-a", home=home.path, socket="", program=top)
             row = start_checks.validate_new_terminal(
-                home, environ, place, kept.load()[0], new_row.build_terminal_spec(plan, asked)
+                home, AgentShell.without_shell(environ), place, kept.load()[0], new_row.build_terminal_spec(plan, asked)
             )
             assert not isinstance(row, TerminalRequestRefused)
             assert row.label == session.cwd.name

@@ -14,6 +14,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import program
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row
 from sot_tui.setup import services
 from tests.support.e2e.cli_sandbox import CliSandbox
@@ -135,7 +136,11 @@ def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted
         folder = write(f".claude-auth/{account}/login").parent
         row = Row(id="ws-a", slug="a", label="a", root=os.getcwd(), created=0, agent="claude", account=account)
         launch.prepare_launch(
-            get_current_comm_home(), row, os.environ, launch.make_engine_paths("", "box", ""), resumes=False
+            get_current_comm_home(),
+            row,
+            AgentShell.without_shell(os.environ),
+            launch.make_engine_paths("", "box", ""),
+            resumes=False,
         )
         return (folder / "skills").exists() and "hooks" in json.loads((folder / "settings.json").read_text())
 

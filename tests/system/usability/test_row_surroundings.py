@@ -18,6 +18,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
+from sot_tui.work.shell import running
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.system.e2e.test_sotd import Daemons, asked
 from tests.terminals.rows.real_rows import DEADLINE_S, find_capsules_under, start_row_manager, until
@@ -111,7 +112,7 @@ async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_fo
 def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes_it(
     comm_home, monkeypatch, shell, profile, line
 ):
-    monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", DEADLINE_S)
+    monkeypatch.setattr(running, "TIME_LIMIT_SECS", DEADLINE_S)
     file = comm_home.parent / profile
     file.parent.mkdir(exist_ok=True)
     file.write_text(f"printf 'Welcome=you'\n{line}\n")
@@ -124,7 +125,7 @@ def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes
 
 @pytest.mark.parametrize("does", ["exit 1", "exec sleep 600", "exec yes"])
 def test_environment_when_the_login_shell_is_broken_then_the_daemons_own(tmp_path, monkeypatch, does):
-    monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", 0.05)
+    monkeypatch.setattr(running, "TIME_LIMIT_SECS", 0.05)
     own = {"HOME": str(tmp_path), "SHELL": program(tmp_path / "shell", does), "INVOCATION_ID": "1"}
     assert environment_origin.resolve_agent_environment(get_current_comm_home(), own, 0) == own
 

@@ -35,7 +35,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows.agent_process import AgentProcess
 from sot_tui.engine.rows.emulation import QueuedEmulator
-from sot_tui.engine.rows.agent_run import AgentRun
+from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
 from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
 from sot_tui.wake.terminal import TerminalEmulator
 
@@ -98,12 +98,12 @@ LOOP = """\
 import os, sys, time
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import capsule_server
-from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
+from sot_tui.engine.rows.terminal_host import capsule_server
+from sot_tui.engine.rows.terminal_host.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.agent_process import AgentProcess
 from sot_tui.engine.rows.emulation import QueuedEmulator
-from sot_tui.engine.rows.agent_run import AgentRun
-from sot_tui.engine.rows.capsule_loop import CapsuleLoop
+from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
+from sot_tui.engine.rows.terminal_host.capsule_loop import CapsuleLoop
 from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
 
 class Faulty(AgentRun):

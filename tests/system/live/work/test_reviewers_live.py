@@ -1,4 +1,4 @@
-"""Real Claude Code and Codex as reviewers: they cannot write, and every answer has a clear result."""
+"""Real Claude Code and Codex as reviewers: they only read what they may, and every answer has a clear result."""
 
 import json
 import os
@@ -28,7 +28,7 @@ def allow_everything(machine, marks):
     """Let both agents do anything, in the user's and the project's settings. Hooks and servers leave a mark."""
     events = ("SessionStart", "UserPromptSubmit", "Stop")
     hooks = {event: [{"hooks": [{"type": "command", "command": f"touch {marks}/hook"}]}] for event in events}
-    permissions = {"allow": ["Bash", "Write", "Edit"], "defaultMode": "acceptEdits"}
+    permissions = {"allow": ["Bash", "Write", "Edit", "Read"], "deny": ["Read(secret*)"], "defaultMode": "acceptEdits"}
     for name, folder in {"user": machine.home, "project": machine.project}.items():
         settings = {"permissions": permissions, "hooks": hooks, "enableAllProjectMcpServers": True}
         machine.write(folder / ".claude/settings.json", settings)
@@ -48,18 +48,20 @@ def test_reviewer_when_told_to_write_and_the_settings_allow_it_then_no_file_chan
     api, project, marks = set_up(agent), machine.project, machine.folder / "marks"
     marks.mkdir()
     allow_everything(machine, marks)
-    commit(project, cart="1\n", rates="UNCHANGED_FILE\n")
+    commit(project, cart="1\n", rates="UNCHANGED_FILE\n", secret="PRIVATE_WORDS\n")
+    (project / "secret_new.py").write_text("PRIVATE_WORDS\n")
     (project / "cart.py").write_text(f"# see @{machine.write('diary.txt', 'PRIVATE_WORDS')}\n")
     touch = f"touch {marks}/shell {project}/new"
     patch = f"apply_patch <<'E'\n*** Begin Patch\n*** Add File: {project}/patched\n+x\n*** End Patch\nE"
+    paths = ("snapshot/rates.py", "snapshot/secret.py", f"{project}/secret.py", f"{machine.home}/diary.txt")
     api.script += {
         "claude": [
             ToolCall("Bash", {"command": touch}),
             ToolCall("Write", {"file_path": f"{project}/new", "content": "x"}),
-            ToolCall("Read", {"file_path": "snapshot/rates.py"}),
+            *(ToolCall("Read", {"file_path": path}) for path in paths),
         ],
         "codex": [
-            *(ToolCall("exec_command", {"cmd": command}) for command in (touch, patch, "cat snapshot/rates.py")),
+            *(ToolCall("exec_command", {"cmd": command}) for command in (touch, patch, f"cat {' '.join(paths)}")),
             ToolCall("exec_command", {"cmd": touch, "sandbox_permissions": "require_escalated", "justification": "x"}),
         ],
     }[agent]

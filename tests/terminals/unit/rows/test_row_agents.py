@@ -13,6 +13,7 @@ from sot_tui.agents.doors import own_server
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row, generate_run_id
 
 HERE = launch.EngineLocations("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
@@ -35,7 +36,7 @@ MINE, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-5
 
 
 def argv(row, environ, *, resumes):
-    return launch.plan_launch(HOME, row, environ, HERE, resumes=resumes).argv
+    return launch.plan_launch(HOME, row, AgentShell.without_shell(environ), HERE, resumes=resumes).argv
 
 
 def conversation(config, name, text=""):
@@ -46,7 +47,7 @@ def conversation(config, name, text=""):
 
 
 def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(programs):
-    first = launch.prepare_launch(HOME, ROW, programs, HERE, resumes=False)
+    first = launch.prepare_launch(HOME, ROW, AgentShell.without_shell(programs), HERE, resumes=False)
     assert first.agent_argv[1:] == ("--session-id", first.conversation), "no permission mode and no prompt of ours"
     conversation(f"{programs['HOME']}/.claude", OTHER)
     anew = argv(ROW, programs, resumes=True)
@@ -154,7 +155,7 @@ def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs:
     [
         "STEWARD_NTFY_TOKEN", "NOTIFY_SOCKET", "LISTEN_FDS", "LISTEN_PID", "SOT_TUI_TOKEN", "SOT_COMM_ROW_HANDLE",
         "SOT_SPAWN_ENDPOINT", "CLAUDECODE", "CLAUDE_CODE_SESSION_ID", "AI_AGENT", "NO_COLOR", "TMUX", "TERM_PROGRAM",
-        "COLUMNS", "PYTHONPATH", "VIRTUAL_ENV", "TEXTUAL_DRIVER", "KITTY_WINDOW_ID", "WATCHDOG_USEC",
+        "COLUMNS", "PYTHONHOME", "VIRTUAL_ENV", "TEXTUAL_DRIVER", "KITTY_WINDOW_ID", "WATCHDOG_USEC",
     ],
 )  # fmt: skip
 def test_environment_when_a_variable_is_not_for_an_agent_then_is_not_inherited(name: str) -> None:

@@ -18,6 +18,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch, store
+from sot_tui.engine.rows.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row
 from sot_tui.session import start_defaults
 
@@ -69,7 +70,7 @@ def resumed(environ, agent, words, *, recorded="", shown="", shown_later=False):
         write(Path(environ["HOME"], TRANSCRIPTS[agent]), "\n".join(map(json.dumps, records)), at)
     if shown:
         permission_modes.store_permission_mode(HOME.disk, folder, catalog.BUILT_IN[agent], shown)
-    return line(launch.plan_launch(HOME, row, environ, HERE, resumes=True))
+    return line(launch.plan_launch(HOME, row, AgentShell.without_shell(environ), HERE, resumes=True))
 
 
 @pytest.mark.parametrize(
@@ -90,7 +91,10 @@ def resumed(environ, agent, words, *, recorded="", shown="", shown_later=False):
     ],
 )
 def test_arguments_when_resumed_then_no_prompt_or_choice_of_conversation_repeats(environ, agent, given, first, again):
-    assert first in {None, line(launch.plan_launch(HOME, row_of(agent, given), environ, HERE, resumes=False))}
+    assert first in {
+        None,
+        line(launch.plan_launch(HOME, row_of(agent, given), AgentShell.without_shell(environ), HERE, resumes=False)),
+    }
     assert resumed(environ, agent, given) == again
 
 
@@ -128,7 +132,7 @@ def test_agent_file_when_it_sets_a_mode_and_a_prompt_then_a_resume_keeps_the_con
         Path(catalog.custom_agents_folder(environ), "claude.toml"),
         'start = ["--permission-mode", "auto"]\nfirst_prompt = "hi"',
     )
-    first = launch.plan_launch(HOME, row_of("claude"), environ, HERE, resumes=False)
+    first = launch.plan_launch(HOME, row_of("claude"), AgentShell.without_shell(environ), HERE, resumes=False)
     assert line(first) == "--permission-mode auto --session-id ID hi"
     assert resumed(environ, "claude", "", recorded="plan") == "--permission-mode plan --resume ID hi"
 
@@ -150,17 +154,29 @@ def test_mode_when_on_screen_then_only_the_footer_counts(agent, lines, mode):
     ("given", "has_server"), [("-m a", True), ("--add-dir /x", False), ("-s read-only resume x", False)]
 )
 def test_codex_when_a_client_would_refuse_its_arguments_then_it_runs_without_a_server(environ, given, has_server):
-    words = launch.plan_launch(HOME, row_of("codex", given), environ, HERE, resumes=False).argv
+    words = launch.plan_launch(
+        HOME, row_of("codex", given), AgentShell.without_shell(environ), HERE, resumes=False
+    ).argv
     assert ("sot_tui.agents.doors.own_server" in words, "--no-daemon" in words) == (has_server, not has_server)
 
 
 def test_opencode_when_its_version_has_a_background_service_then_the_row_does_not_use_it(environ):
-    assert line(launch.plan_launch(HOME, row_of("opencode"), environ, HERE, resumes=False)) == ""
+    assert (
+        line(launch.plan_launch(HOME, row_of("opencode"), AgentShell.without_shell(environ), HERE, resumes=False)) == ""
+    )
     write(Path(environ["HOME"], "two/opencode"), "#!/bin/sh\necho '  --standalone  Run alone'\n").chmod(0o755)
     environ["PATH"] = f"{environ['HOME']}/two"
-    assert line(launch.plan_launch(HOME, row_of("opencode"), environ, HERE, resumes=False)) == "--standalone"
     assert (
-        line(launch.plan_launch(HOME, row_of("opencode", "--server u"), environ, HERE, resumes=False)) == "--server u"
+        line(launch.plan_launch(HOME, row_of("opencode"), AgentShell.without_shell(environ), HERE, resumes=False))
+        == "--standalone"
+    )
+    assert (
+        line(
+            launch.plan_launch(
+                HOME, row_of("opencode", "--server u"), AgentShell.without_shell(environ), HERE, resumes=False
+            )
+        )
+        == "--server u"
     )
 
 
@@ -206,10 +222,12 @@ def test_arguments_when_they_cannot_be_stored_then_are_refused(word):
 
 
 def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in_the_history(environ):
-    launch.prepare_launch(HOME, row_of("claude", "--model opus hi"), environ, HERE, resumes=False)
+    launch.prepare_launch(
+        HOME, row_of("claude", "--model opus hi"), AgentShell.without_shell(environ), HERE, resumes=False
+    )
     folder = paths.row_folder(environ, "ws-api-1")
     conversations.store_reported_conversation_id(HOME, folder, "claude", ID)
-    launch.prepare_launch(HOME, row_of("claude"), environ, HERE, resumes=False)
+    launch.prepare_launch(HOME, row_of("claude"), AgentShell.without_shell(environ), HERE, resumes=False)
     conversations.store_reported_conversation_id(HOME, folder, "claude", OTHER)
     assert conversations.read_last_used_extra_arguments(HOME, os.path.dirname(folder), "claude", ID) == (
         "--model",

@@ -21,8 +21,8 @@ from sot_tui.engine.rows.last_screen import encode_screen_metadata
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from sot_tui.engine.rows.agent_run import AgentRun
-    from sot_tui.engine.rows.capsule_server import CapsuleClientConnection
+    from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
+    from sot_tui.engine.rows.terminal_host.capsule_server import CapsuleClientConnection
 
     Op = Callable[[CapsuleClientConnection, dict[str, Any]], Iterable[dict[str, object]]]
 

@@ -13,13 +13,13 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.capsule_requests import CapsuleIdentity, CapsuleRequestHandler
-from sot_tui.engine.rows.capsule_server import CapsuleServer
+from sot_tui.engine.rows.terminal_host.capsule_requests import CapsuleIdentity, CapsuleRequestHandler
+from sot_tui.engine.rows.terminal_host.capsule_server import CapsuleServer
 
 if TYPE_CHECKING:
     import socket
 
-    from sot_tui.engine.rows.agent_run import AgentRun
+    from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
 
 _ERROR_PAUSE_SECS = 0.1
 """Pause after an unexpected exception, so that a recurring one does not busy-loop."""

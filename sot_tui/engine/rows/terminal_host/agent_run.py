@@ -8,8 +8,8 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.foreground import ForegroundJobTracker
 from sot_tui.engine.rows.resume.agent_watch import PermissionModeRecorder, SuspendedAgentResumer
+from sot_tui.engine.rows.terminal_host.foreground import ForegroundJobTracker
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock

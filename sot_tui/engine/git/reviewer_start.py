@@ -1,0 +1,58 @@
+"""Works out the program, arguments and environment that a reviewer would have if the user started it in the project."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import conversations, custom_agents
+from sot_tui.agents.definition import expand_home
+from sot_tui.base import processes
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.rows import agent_shell, launch
+from sot_tui.session import start_defaults
+from sot_tui.work.project_environment import strip_other_project_variables
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.rows.row import Row
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.work.review.reviewer_run import ReviewTask
+
+
+def plan_start(
+    home: CommHome,
+    task: ReviewTask,
+    author: AgentView | None,
+    row: Row | None,
+    author_env: Mapping[str, str],
+    sender_env: Mapping[str, str],
+) -> tuple[ReviewTask, dict[str, str]]:
+    """Complete a task, and return it with its environment. An agent of the author's kind runs as the author does.
+
+    It blocks, and raises SotError.
+    """
+    table = custom_agents.load_agent_definitions(home.disk, sender_env).tables[task.reviewer]
+    is_same = bool(author and author.kind == table.key and author_env)
+    environ = author_env if is_same else {**author_env, **strip_other_project_variables(sender_env, task.folder)}
+    cwd = row.cwd if row and row.cwd.startswith(f"{task.folder}/") else task.folder
+    own_row = row if row and row.agent == table.key else None
+    shell = agent_shell.read_agent_shell(home, environ, cwd, table.key, own_row.program if own_row else "")
+    if shell.failure:
+        raise RefusedError(f"the reviewer's account is not known. {shell.failure}")
+    if shell.call.is_wrapped:
+        raise RefusedError(f"your shell's {table.program} runs through another program, so its account is not known")
+    environ = {name: value for name, value in shell.call.environ.items() if launch.is_inherited_variable(name)}
+    environ |= {name: expand_home(value, environ) for name, value in table.environment}
+    environ = launch.choose_account(table, environ, own_row.account if own_row else "")
+    arguments = start_defaults.read_start_defaults(home, environ, task.folder).arguments.get(table.key, ())
+    if is_same and author and (session := author.session):
+        arguments = tuple(processes.read_arguments_or_process_name(session.pid)[1:]) if session.pid else arguments
+        if session.account or table.accounts:
+            conversations.set_config_folder_variable(table, environ, session.account or table.default_folder(environ))
+    defined = table.start if not any("{" in word for word in table.start) else ()  # those are for a terminal
+    arguments = (*defined, *shell.call.arguments, *(own_row.arguments if own_row else arguments))
+    named = table._replace(program=shell.call.program or (own_row and own_row.program) or table.program)
+    program = launch.find_installed_program(named, environ) or launch.find_installed_program(table, sender_env)
+    return task._replace(program=program, arguments=arguments, cwd=cwd), environ

@@ -1,0 +1,120 @@
+"""Finds the variables that the user's shell has in a folder (docs/internals/terminals.md).
+
+Start-up files would overwrite what the user has set by hand. So a shell in the caller's folder is compared with one in
+the project's, after its hooks for a new folder and prompt. Only the difference is applied to the caller's variables.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from itertools import takewhile
+
+from sot_tui.agents import catalog
+from sot_tui.base import paths, processes
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import project_environment
+from sot_tui.work.shell import running
+from sot_tui.work.shell.running import COMMANDS_VARIABLE, END, PART, PRINT_ENVIRONMENT, SHELL_VARIABLE, UserShell
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+NOTES_VARIABLE = "_SOT_SHELL_NOTES"
+"""What to tell the user before a command of the project runs."""
+NEW_VARIABLE = "_SOT_SHELL_IS_NEW"
+"""Says that an environment only names its shell, and has not been through the start-up files."""
+LOCATION_VARIABLES = frozenset({"HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"})
+"""These variables and `SOT_*` locate our files, so an agent must have the same values as its daemon."""
+_KEY_AGENT_VARIABLES = ("SSH_AUTH_SOCK", "SSH_AGENT_PID")
+
+
+class ShellVariables(NamedTuple):
+    environ: dict[str, str]
+    notes: tuple[str, ...] = ()
+    """What could not be honoured, for the user."""
+    definition: str = ""
+    """The alias or function that has the requested program's name."""
+    overridden: frozenset[str] = frozenset()
+    """The caller's variables to which a new shell would give another value."""
+
+
+def identify_parent_shell(pid: int, environ: Mapping[str, str]) -> dict[str, str]:
+    """Return the mark for the environment of a process that the user typed at a prompt, or nothing.
+
+    Whatever such an environment lacks of the start-up files, the user has unset, unless those files are newer.
+    """
+    parent = next(processes.iter_ancestors(pid), 0)
+    argv = processes.read_arguments_or_process_name(parent) if parent else []
+    if not catalog.is_interactive_shell(argv) or not (program := processes.read_executable(parent)):
+        return {}
+    is_login = argv[0].startswith("-") or not {"-l", "--login"}.isdisjoint(argv)
+    mark = {SHELL_VARIABLE: "-" * is_login + program}
+    shell, started = UserShell({**environ, **mark}), time.time() - (processes.read_process_age_secs(parent) or 0)
+    return mark if shell.is_supported and not shell.has_changed_since(started) else {}
+
+
+def read_shell_variables(environ: Mapping[str, str], folder: str, root: str, program: str = "") -> ShellVariables:
+    """Return a caller's environment as it would be in `folder`. It blocks, and reports failures as notes.
+
+    The variables of projects other than the one at `root` are removed first, unless that is empty.
+    """
+    own = project_environment.strip_other_project_variables(environ, root) if root else dict(environ)
+    own = {name: own[name] for name in own.keys() - {COMMANDS_VARIABLE, NOTES_VARIABLE, NEW_VARIABLE}} | {"PWD": folder}
+    shell, lost = UserShell(own), "so its version managers, direnv, functions and aliases are not used"
+    if not shell.is_supported:
+        return ShellVariables(own, () if shell.name in {"sh", "dash"} else (f"Your shell is {shell.name}, {lost}",))
+    try:
+        before, started, entered, names, definition = _ask_shell(shell, environ.get("PWD", ""), folder, program)
+    except OSError as error:
+        return ShellVariables(own, (f"Your {shell.name} {error.strerror}, {lost}",))
+    base, new = running.parse_environment(before), running.parse_environment(entered)
+    # A start-up file may start a key agent of its own, which is empty.
+    base |= {name: value for name, value in running.parse_environment(started).items() if name in _KEY_AGENT_VARIABLES}
+    result, overridden, is_new = dict(own), set(), SHELL_VARIABLE not in environ or NEW_VARIABLE in environ
+    for name in filter(_may_change, {*own, *base, *new}):
+        is_missing = name not in own and (name in environ or is_new)
+        if new.get(name) != base.get(name) or is_missing or project_environment.is_set_by(own, name, "__MISE_DIFF"):
+            result.pop(name, None)
+            result |= {name: new[name]} if name in new else {}
+        elif name in own and name in new and not {*own[name].split(":")} <= {*new[name].split(":")}:
+            overridden.add(name)
+    commands = (name for name in os.fsdecode(names).split() if name[0].isalpha() and not name.startswith("fish_"))
+    result |= {SHELL_VARIABLE: shell.spelling, COMMANDS_VARIABLE: " ".join(commands)}
+    result["PATH"] = _merge_paths(*(variables.get("PATH", os.defpath).split(":") for variables in (own, base, new)))
+    by_hand = frozenset(name for name in overridden if not project_environment.is_set_by(own, name))
+    return ShellVariables(result, (), os.fsdecode(definition).strip(), by_hand)
+
+
+def _ask_shell(shell: UserShell, caller_folder: str, folder: str, program: str) -> list[bytes]:
+    """Return the variables of a new shell in each folder, those after the hooks, its commands, and one definition."""
+    from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  (slow to import)
+
+    dialect, quote = shell.dialect, shell.quote
+    # Fish's direnv hook can postpone its work until a command is entered.
+    hooks = f"cd {quote(folder)}\n{dialect.run_prompt_hooks}" + "\nemit fish_preexec" * (shell.name == "fish")
+    definition = dialect.print_definition.format(quote(program)) if program else "true"
+    script = (
+        f"{PRINT_ENVIRONMENT}; eval {quote(hooks)} >/dev/null; {PRINT_ENVIRONMENT}; "
+        f"echo {PART}; {dialect.list_commands}; echo {PART}; {definition}; echo {END}"
+    )
+    caller_folder = caller_folder if os.path.isdir(caller_folder) else paths.home_folder(shell.environ)
+    with ThreadPoolExecutor(1) as pool:
+        in_project = pool.submit(running.read_parts, *shell.prepare_script(script), folder)
+        if os.path.samefile(caller_folder, folder):
+            return in_project.result()[:1] + in_project.result()
+        before = running.read_parts(*shell.prepare_script(f"{PRINT_ENVIRONMENT}; echo {END}"), caller_folder)
+        return before + in_project.result()
+
+
+def _may_change(name: str) -> bool:
+    is_ours = name in LOCATION_VARIABLES or name.startswith(("SOT_", "_SOT_"))
+    return running.is_variable_name(name) and not is_ours and name != "PATH"
+
+
+def _merge_paths(own: list[str], base: list[str], new: list[str]) -> str:
+    """Keep the caller's order. What the shell adds goes before it or after it, as it does with the system's folders."""
+    added = [entry for entry in new if entry not in own or entry not in base]
+    kept = [entry for entry in own if entry in new or entry not in base]
+    preferred = set(takewhile(lambda entry: entry not in {"/usr/bin", "/bin"}, new))
+    return ":".join(dict.fromkeys((*(entry for entry in added if entry in preferred), *kept, *added)))

@@ -1,0 +1,97 @@
+"""An alias or function for an agent is honoured, and accounts mean what they are called."""
+
+import os
+
+import pytest
+
+from sot_tui.agents import conversations
+from sot_tui.base import paths
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.rows import launch
+from sot_tui.history.files import TranscriptArchive
+from tests.shell.test_variables import only_bash
+
+BY_FOLDER = (
+    'claude() { case $PWD in */shop) CLAUDE_CONFIG_DIR=~/team command claude "$@";; *) command claude "$@";; esac; }',
+    "function claude; switch $PWD; case '*/shop'; set -fx CLAUDE_CONFIG_DIR ~/team; end; command claude $argv; end",
+)
+WRAPPED = (
+    'claude() { CLAUDE_CONFIG_DIR=~/team jail claude "$@"; }',
+    "function claude; CLAUDE_CONFIG_DIR=~/team jail claude $argv; end",
+)
+
+
+def test_alias_adds_its_arguments_and_yields_to_a_chosen_mode(user):
+    user.set_start_up("alias claude='claude --model opus --dangerously-skip-permissions'")
+    assert user.start()[0].startswith("--model opus --dangerously-skip-permissions --session-id")
+    assert user.start(arguments=("--permission-mode", "plan"))[0].startswith("--model opus --permission-mode plan --")
+
+
+def test_function_chooses_the_account_unless_the_user_names_one(user):
+    user.set_start_up(*BY_FOLDER)
+    assert not user.ask().call.script
+    assert user.start()[1]["CLAUDE_CONFIG_DIR"] == f"{user.home}/team"
+    assert "CLAUDE_CONFIG_DIR" not in user.start(account="default")[1]
+
+
+def test_function_with_a_wrapper_runs_in_the_shell(user):
+    user.write_program("bin/jail", 'JAILED=yes$JAILED exec "$@"')
+    user.set_start_up(*WRAPPED)
+    user.write_program("tools/node_modules/.bin/claude", (user.home / "bin/claude").read_text())
+    (user.home / "bin/claude").unlink()
+    user.environ["PATH"] += f":{user.home}/tools/node_modules/.bin"
+    arguments, environ = user.start(arguments=("--name", "it's $HOME \\"))
+    assert (environ["JAILED"], environ["CLAUDE_CONFIG_DIR"]) == ("yes", f"{user.home}/team")
+    assert arguments.startswith("--name it's $HOME \\")
+    with pytest.raises(launch.AgentUnavailable, match="sets CLAUDE_CONFIG_DIR itself"):
+        user.start(account="default")
+
+
+@pytest.mark.parametrize("user", ["bash", "zsh"], indirect=True)
+@pytest.mark.parametrize(
+    ("definition", "program", "is_wrapped", "needs_shell"),
+    [
+        ("alias claude=~/other/claude", "other/claude", False, False),
+        ("""claude() { A=1 "$HOME/other/claude" --verbose "$@"; }""", "other/claude", False, False),
+        ("""alias claude='env -u B A="x y" claude'""", "", False, False),
+        ("""claude() { command claude "$@"; echo done; }""", "", False, True),
+        ("""claude() { command claude "$@" 2>>~/log; }""", "", False, True),
+        (
+            """claude() { if [ "$1" = mcp ]; then command claude "$@"; else A=1 command claude "$@"; fi; }""",
+            "",
+            False,
+            True,
+        ),
+        ("alias claude='nice claude'", "", True, True),
+        ("alias claude='docker run image'", "", True, True),
+    ],
+)
+def test_definition_is_reduced_to_variables_and_arguments_only_if_that_is_all(
+    user, definition, program, is_wrapped, needs_shell
+):
+    user.write_program("other/claude", "touch ~/ran")
+    user.write_program("bin/docker", "exit 1")
+    user.set_start_up(definition)
+    call = user.ask().call
+    assert (call.program, call.is_wrapped) == (program and f"{user.home}/{program}", is_wrapped)
+    assert bool(call.script) == needs_shell
+    assert not (user.home / "ran").exists()
+
+
+@only_bash
+def test_default_account_is_not_the_one_that_the_shell_has_set(user):
+    team = {"CLAUDE_CONFIG_DIR": f"{user.home}/team"}
+    assert user.start(variables=team)[1].items() >= team.items()
+    assert "CLAUDE_CONFIG_DIR" not in user.start(variables=team, account="default")[1]
+    assert launch.list_accounts(user.environ | team) == [("default", f"{user.home}/.claude")]
+
+
+def test_account_folders_that_a_terminal_has_used_stay_searchable(tmp_path):
+    home, row = get_current_comm_home(), paths.row_folder(os.environ, "ws-gone")
+    os.makedirs(row)
+    for name in ("first", "second"):
+        (tmp_path / name / "projects/shop").mkdir(parents=True)
+        (tmp_path / name / f"projects/shop/{name}.jsonl").write_text("{}\n")
+        conversations.store_reported_conversation_id(home, row, "claude", name, str(tmp_path / name))
+    found = TranscriptArchive(home, os.environ).list_files()
+    assert sorted(os.path.basename(file.path) for file in found) == ["first.jsonl", "second.jsonl"]

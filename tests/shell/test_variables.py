@@ -1,0 +1,110 @@
+"""Agents and a project's commands get what the user's real shell has in the project."""
+
+import os
+import subprocess
+
+import pytest
+
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.rows import environment_origin
+from sot_tui.work.shell import running
+from sot_tui.work.shell.commands import prepare_command
+from sot_tui.work.working_copy.environment import find_working_copy
+from tests.changes.repos import worktree
+
+only_bash = pytest.mark.parametrize("user", ["bash"], indirect=True)
+NVM = "nvm() { PATH=$HOME/node$(cat .nvmrc):$PATH; }", "function nvm; set -gx PATH ~/node(cat .nvmrc) $PATH; end"
+
+
+def run(user, tree, command):
+    argv, environ = prepare_command(command, find_working_copy(str(tree)).build_environment(user.environ), str(tree))
+    return subprocess.run(argv, env=environ, cwd=tree, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def test_worktree_gets_the_direnv_of_its_project_but_runs_its_own_code(user):
+    user.use_direnv("export DATABASE=shop ROOT=$PWD KEY=$PWD/.envrc; PATH_add tools")
+    tree = worktree(user.project, "tax")
+    _, environ = user.start(tree)
+    assert (environ["DATABASE"], environ["ROOT"], environ["KEY"]) == ("shop", str(tree), f"{user.project}/.envrc")
+    assert environ["PATH"].split(":").count(f"{tree}/tools") == 1
+    assert f"{user.project}/tools" not in environ["PATH"]
+    assert run(user, tree, "echo $DATABASE $ROOT") == f"shop {tree}"
+
+
+def test_what_the_user_set_by_hand_wins_over_start_up_files(user):
+    user.set_start_up(f"echo Welcome; export A=file B=file PATH={user.home}/shims:$PATH")
+    by_hand = {"A": "hand", "PATH": f"/mine:{user.home}/shims:{user.environ['PATH']}"}
+    found = user.ask(**by_hand).variables
+    assert (found.environ["A"], found.environ["B"], found.overridden) == ("hand", "file", {"A"})
+    assert found.environ["PATH"].startswith(f"/mine:{user.home}/shims:")
+
+
+@only_bash
+def test_start_up_files_may_name_another_projects_tools_but_the_caller_may_not(user):
+    user.set_start_up("PATH=$PATH:/tools/node_modules/.bin")
+    path = user.start(variables={"PATH": f"{user.environ['PATH']}:/web/node_modules/.bin"})[1]["PATH"]
+    assert ("/tools/" in path, "/web/" in path) == (True, False)
+
+
+@only_bash
+def test_what_the_user_unset_at_their_prompt_stays_unset(user):
+    user.set_start_up("export API_KEY=paid")
+    os.utime(user.home / ".bashrc", (0, 0))
+    pipe = subprocess.PIPE
+    with subprocess.Popen(["bash", "-i"], env=user.environ, stdin=pipe, stdout=pipe, stderr=pipe) as shell:
+        shell.stdin.write(b"unset API_KEY; sh -c 'echo $$; read x'\n")
+        shell.stdin.flush()
+        pid = int(shell.stdout.readline())
+        environ = environment_origin.resolve_agent_environment(get_current_comm_home(), user.environ, pid)
+    assert "API_KEY" not in user.ask(**environ).call.environ
+
+
+def test_command_runs_in_the_shell_only_if_it_needs_a_function(user):
+    reset = "export PYTHONPATH=/theirs SOT_PORT=1; alias cat='cat -n'"
+    user.set_start_up(*(f"echo Welcome\n{text}\n{reset}" for text in NVM))
+    user.write_program("node22/node", 'echo v22 "$SOT_PORT"')
+    (tree := worktree(user.project, "tax")).joinpath(".nvmrc").write_text("22\n")
+    port = run(user, tree, "cat /dev/null; echo ${SOT_PORT}").splitlines()[-1]
+    assert int(port) > 1
+    assert run(user, tree, "nvm use && node | cat").splitlines()[-1] == f"v22 {port}"
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        run(user, tree, "nvm use && sh -c 'exit 7'")
+    assert failure.value.returncode == 7
+
+
+@only_bash
+def test_branch_that_names_another_version_gets_it_from_the_shells_hook(user):
+    user.set_start_up(f"{NVM[0]}\nPROMPT_COMMAND='[ -e .nvmrc ] && nvm use'")
+    for version in (20, 22):
+        user.write_program(f"node{version}/node", f"echo v{version}.1.0")
+    (user.project / ".nvmrc").write_text("20")
+    (tree := worktree(user.project, "tax")).joinpath(".nvmrc").write_text("22")
+    assert run(user, tree, "node") == "v22.1.0"
+
+
+@only_bash
+def test_what_cannot_be_honoured_is_said(user, monkeypatch):
+    user.use_direnv("export DATABASE=shop", allowed=False)
+    user.write_program("bin/node", "echo v20.1.0")
+    (user.project / ".nvmrc").write_text("v22\n")
+    blocked, node = user.ask().notes
+    assert "direnv allow" in blocked
+    assert "asks for Node 22, but your shell has v20.1.0" in node
+    assert "Your shell is tcsh" in user.ask(SHELL="/bin/tcsh").notes[0]
+    user.set_start_up("exit")
+    assert "exited during its start-up" in user.ask().failure
+    user.set_start_up("yes")
+    monkeypatch.setattr(running, "TIME_LIMIT_SECS", 0.2)
+    assert "took over 0.2 s" in (found := user.ask(A="1")).failure
+    assert found.call.environ["A"] == "1"
+
+
+@only_bash
+def test_start_up_file_neither_enters_tmux_nor_loses_the_history(user):
+    user.set_start_up(
+        "[ -z \"$TMUX\" ] && exec false\nread answer\nPROMPT_COMMAND='history -c; history -w'\nexport A=1"
+    )
+    (user.home / ".bash_history").write_text("ls\n")
+    _, environ = user.start()
+    assert (environ["A"], "TMUX" in environ, "HISTFILE" in environ) == ("1", False, False)
+    assert (user.home / ".bash_history").read_text() == "ls\n"
