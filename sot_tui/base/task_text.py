@@ -13,7 +13,8 @@ if TYPE_CHECKING:
 ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
 """How a text names an attached file: kind, name and digest."""
 
-_SUBJECT_CHARS = 72
+_SUBJECT_CHARS, _LONG_SUBJECT_CHARS = 72, 120
+_AFTERTHOUGHT = re.compile(r"[:;] | [-–—] | \(|,? (?:so that|because|instead of) |, (?:so|which|e\.g\.|for example) ")
 _NUMBERED_STEM_CHARS = 36
 """Leaves room for a number within the 40 characters of a worktree's name."""
 _POLITE_OPENING = re.compile(
@@ -47,13 +48,22 @@ def make_unique(stem: str, taken: Collection[str]) -> str:
     return next(name for name in numbered if name not in taken) if stem in taken else stem
 
 
-def make_commit_subject(text: str) -> str:
-    """Return a task's first sentence as a commit's subject, ending in `…` if it is cut. Empty for a slash command."""
+def make_commit_subject(*texts: str) -> str:
+    """Return a commit's subject from a task's titles and text, the best first. It is never cut: "" if none will do."""
+    subjects = [subject for subject in map(_make_subject, texts) if subject and not subject.endswith("…")]
+    short = (
+        subject for limit in (_SUBJECT_CHARS, _LONG_SUBJECT_CHARS) for subject in subjects if len(subject) <= limit
+    )
+    return next(short, "")
+
+
+def _make_subject(text: str) -> str:
+    """Return the first sentence, without its afterthought if it is long. Empty for a slash command."""
     sentence = re.split(r"\n|(?<!\be\.g)(?<!\bi\.e)[.?!](?:\s|$)", _strip_opening(text), maxsplit=1)[0]
     subject = sanitize_line(re.sub(r"(?i),? (?:please|thanks)$|:$", "", " ".join(sentence.split())))
     if subject.startswith("/"):
         return ""
-    if len(subject) > _SUBJECT_CHARS:
-        subject = f"{subject[: _SUBJECT_CHARS - 1].rsplit(' ', 1)[0].rstrip(',;')}…"
+    if len(subject) > _SUBJECT_CHARS and (match := _AFTERTHOUGHT.search(subject, 20)):
+        subject = subject[: match.start()]
     first_word = subject.partition(" ")[0]
     return subject[0].upper() + subject[1:] if first_word.isalpha() and first_word.islower() else subject

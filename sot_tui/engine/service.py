@@ -34,7 +34,7 @@ from sot_tui.engine.home.initializer import MailFolderInitializer
 from sot_tui.engine.hosting import HOST_TRY_SECS, EngineWriteLock
 from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.engine.merges import commands as merge_commands
+from sot_tui.engine.merges import commands as merge_commands, send_back
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
 from sot_tui.engine.prompts import attaching, commands as prompt_commands, completions as prompt_completions
 from sot_tui.engine.pulls import commands as pull_request_commands
@@ -73,6 +73,7 @@ FEATURES = (
     machine_setup,
     mail_commands,
     merge_commands,
+    send_back,
     notifications,
     on_change,
     planned_commands,

@@ -128,8 +128,9 @@ def find_user_marks_key(fleet: Fleet, agent: AgentView, marks: UserMarks, machin
 
 
 def list_topics(agent: AgentView) -> tuple[str, ...]:
-    """Return what is known of an agent's subject: its task, and its conversation's title."""
-    return tuple(filter(None, (agent.row.task if agent.row else "", agent.session.title if agent.session else "")))
+    """Return what is known of an agent's subject: its task's title and first line, and its conversation's title."""
+    row, session = agent.row, agent.session
+    return tuple(filter(None, (*((row.title, row.task) if row else ()), session.title if session else "")))
 
 
 def display_name(fleet: Fleet, agent: AgentView) -> str:

@@ -34,9 +34,9 @@ class MergeQueueEntry(NamedTuple):
     branch: str
     target: str
     repository: str = ""
-    """The project's main folder. Merges in one repository run one after the other."""
+    """The project's main folder. A repository has one landing at a time."""
     batch: str = ""
-    """Shared by the merges that the user confirmed together."""
+    """Shared by the merges that the user confirmed together, which land together."""
     state: MergeState = MergeState.WAITING
     text: str = ""
     """The current step of a running merge, or the result of a finished one."""
@@ -46,6 +46,8 @@ class MergeQueueEntry(NamedTuple):
     """It failed for a reason that the agent can fix."""
     commit: str = ""
     """The commit that it moved the target to."""
+    is_held: bool = False
+    """It failed only because it follows a task that did not land."""
 
     @property
     def is_pending(self) -> bool:

@@ -585,6 +585,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.MERGE, "commit", ("S",), "uncommitted", "Commit the uncommitted work first, or leave it out."
     ),
+    UserAction(KeyContext.MERGE, "mark", ("plus",), "", "Add all other work in the project that passed its check."),
     UserAction(KeyContext.MERGE, "target", ("B",), "target", "Choose the branch to merge into."),
     UserAction(
         KeyContext.MERGE,
@@ -620,7 +621,7 @@ _ACTIONS = (
     UserAction(KeyContext.CHECK, "set_up_project", ("equals_sign",), "set-up", _PROJECT, gives_way=True),
     UserAction(KeyContext.CHECK, "back", ("escape",), "close", "Close; the check continues."),
     UserAction(KeyContext.CHECK, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.MERGE_QUEUE, "reply", ("r",), "ask agent", "Send the agent the prompt that is shown."),
+    UserAction(KeyContext.MERGE_QUEUE, "reply", ("r",), "ask agent", "Send what stayed back to its agents."),
     UserAction(KeyContext.MERGE_QUEUE, "end", ("x",), "cancel", "Cancel this merge, and stop its check."),
     UserAction(KeyContext.MERGE_QUEUE, "cancel_all", ("X",), "cancel all", "Cancel every unfinished merge."),
     UserAction(KeyContext.MERGE_QUEUE, "merge", ("M",), "try again", "Plan this merge again."),

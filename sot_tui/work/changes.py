@@ -17,12 +17,12 @@ from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus, sum_changed
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
-from sot_tui.work.branches import landed
+from sot_tui.work.branches import landed, refs
 from sot_tui.work.earlier_changes import find_earlier_changes
 from sot_tui.work.timed_process import BackgroundGitRead, GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
 TIMEOUT_S = 20.0
 """The time limit for one `read_git_snapshot` call."""
@@ -68,7 +68,7 @@ class GitSnapshot(NamedTuple):
     earlier_files: int = 0
     """How many uncommitted files are not in `files`, because they are as they were before the agent started."""
     is_stacked: bool = False
-    """Whether it started from a snapshot of another checkout's uncommitted files."""
+    """Whether its history has a snapshot or dropped commits of another checkout."""
 
     def is_outdated(self) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
@@ -202,12 +202,15 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
     notes = tuple(note for note in snapshot.notes if note != NO_BASE)
     commit = "" if work_tree.base else reader.read_output_text("rev-parse", "--verify", ref)
     comparison = landed.compare_commit_with_target_branch(
-        reader, work_tree.base or commit, work_tree.head, work_tree.branch
+        reader, work_tree.base or commit, work_tree.head, work_tree.branch, dropped=work_tree.dropped
     )
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
         return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
-    notes += (SQUASHED,) * bool(comparison.squashed and not comparison.has_snapshot) + (
+    if not work_tree.base and (merged := _find_last_merge(reader, work_tree.branch, comparison.unmerged)):
+        own = reader.read_output_text("rev-list", f"{merged}..{work_tree.head}", "--").split()
+        comparison = comparison._replace(fork=merged, unmerged=tuple(own))
+    notes += (SQUASHED,) * bool(comparison.squashed and not comparison.has_borrowed) + (
         f"reverted in {snapshot.base}",
     ) * bool(comparison.reverted)
     return snapshot._replace(
@@ -218,8 +221,16 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         has_landed=bool(
             work_tree.base and comparison.is_merged and landed.has_commit_made_on_branch(reader, work_tree.branch)
         ),
-        is_stacked=comparison.has_snapshot,
+        is_stacked=comparison.has_borrowed,
         base_commit=(commit or reader.read_output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
+    )
+
+
+def _find_last_merge(reader: GitReader, branch: str, unpushed: Collection[str]) -> str:
+    """Return the commit that the last unpushed merge moved the main checkout to. What came with it is others' work."""
+    reflog = refs.read_reflog(reader, refs.HEADS + branch) if unpushed else []
+    return next(
+        (entry.commit for entry in reflog if entry.action.startswith("merge ") and entry.commit in unpushed), ""
     )
 
 

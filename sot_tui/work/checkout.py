@@ -42,6 +42,8 @@ class Checkout(NamedTuple):
     """The base's full ref. It is a remote-tracking ref if the local branch has been deleted."""
     related_refs: tuple[str, ...] = ()
     """The refs on which the base, and the comparison with it, depend."""
+    dropped: tuple[str, ...] = ()
+    """As in `BaseBranch`. They are not its work."""
 
 
 def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
@@ -110,4 +112,4 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
         NO_BASE: not base.name,
     }
     labels = tuple(label for label, applies in notes.items() if applies)
-    return located._replace(base=base.name, notes=labels, base_ref=base.ref, related_refs=related)
+    return located._replace(base=base.name, notes=labels, base_ref=base.ref, related_refs=related, dropped=base.dropped)

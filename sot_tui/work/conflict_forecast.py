@@ -13,6 +13,7 @@ from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.git.status import PredictedConflict
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import changes, tree_merge
+from sot_tui.work.conflicts import mechanical
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
@@ -132,6 +133,12 @@ def _keep_conflicts_between_checkouts(
     return result._replace(paths=tuple(path for path in result.paths if path in shared))
 
 
+def _list_conflicts(reader: GitReader, base: str, ours: str, theirs: str) -> tuple[str, ...]:
+    """List the files that would need the agent. A merge settles changelogs and lock files by itself."""
+    tree, conflicts, _ = tree_merge.merge_trees(reader, base, ours, theirs)
+    return mechanical.resolve(reader, (base, ours, theirs), mechanical.MergedTree(tree, conflicts), ()).conflicts
+
+
 class _TrialMerger:
     """Merges git trees in a temporary object folder to predict conflicts. Known results are reused."""
 
@@ -161,7 +168,7 @@ class _TrialMerger:
             if not paths.overlaps(_collect_files_and_parent_folders(changed.split("\0"))):
                 return ()
             tree = self._write_checkout_as_git_tree(snapshot)
-            return tree_merge.merge_trees(reader, fork, snapshot.base_commit, tree).conflicts
+            return _list_conflicts(reader, fork, snapshot.base_commit, tree)
 
         return self._run_cached_merge((snapshot.content_hash, snapshot.base_commit), snapshot, find_conflicting_files)
 
@@ -170,9 +177,7 @@ class _TrialMerger:
             base = reader.read_output_text("merge-base", one.work_tree.head, other.work_tree.head)
             if not base:
                 return ()
-            return tree_merge.merge_trees(
-                reader, base, self._write_checkout_as_git_tree(one), self._write_checkout_as_git_tree(other)
-            ).conflicts
+            return _list_conflicts(reader, base, *map(self._write_checkout_as_git_tree, (one, other)))
 
         return self._run_cached_merge((one.content_hash, other.content_hash), one, find_conflicting_files)
 

@@ -1,7 +1,7 @@
 """Removes a worktree whose work the user does not want, and restores it if they change their mind.
 
 Its uncommitted files are committed first, and the last commit is saved under a ref. The work can therefore be restored,
-and the removal itself is the usual one, which forces nothing.
+and the removal itself forces nothing. The only branch that is deleted is the one that the worktree was made with.
 """
 
 from __future__ import annotations
@@ -12,11 +12,13 @@ import shlex
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.task_text import make_worktree_name
 from sot_tui.comm import registry
 from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
-from sot_tui.work.branches import landed
-from sot_tui.work.merge import uncommitted
+from sot_tui.work.branches import landed, refs
+from sot_tui.work.merge import target as targets, uncommitted
 from sot_tui.work.working_copy import teardown
+from sot_tui.work.worktrees import WorktreeOrigin
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -35,9 +37,13 @@ def find_reason_not_to_discard(
 
     `ignored` allows ignored files to be deleted. They are not saved. The terminals in `ending` are about to be ended.
     """
+    if state.tree.missing:
+        return "git has it locked" * state.tree.locked
     changes = state.changes and state.changes._replace(changed=0, untracked=0)
+    # Its work is saved whoever made it, whatever it has checked out, and even in the middle of a merge.
+    usual = state._replace(origin=WorktreeOrigin("", ""), shortname="any", operation="", changes=changes, unsaved=0)
     return (
-        worktrees.find_removal_blocker(state._replace(changes=changes, unsaved=0), cwd, named=True, ignored=ignored)
+        worktrees.find_removal_blocker(usual, cwd, named=True, ignored=ignored)
         or remove_worktree.find_reason_to_keep_parent_worktree(repo, state.tree, "")
         or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path, ending)
         or _describe_nested_repository(state.tree)
@@ -58,20 +64,43 @@ def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tup
 
     Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
     """
-    tree, head = state.tree, state.tree.head
-    if names := uncommitted.read_uncommitted_files(tree.path).names:
-        uncommitted.save_partly_staged_files(tree)
+    tree, head, top, name = state.tree, state.tree.head, repo.main.path, get_name(repo, state)
+    first_name = worktrees.branch_name_for_worktree(name)  # the branch may have been renamed
+    own_branch = tree.branch if state.shortname and (state.origin or tree.missing) else ""
+    if not own_branch and state.origin and not targets.find_checkouts_of_branch(_without(repo, tree), first_name):
+        own_branch = first_name
+    own_tip = own_branch and git.read_output_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + own_branch)
+    if not tree.missing and (names := uncommitted.read_uncommitted_files(tree.path).names):
+        if not git.read_output(tree.path, "ls-files", "--unmerged"):
+            uncommitted.save_partly_staged_files(tree._replace(branch=first_name))
         head = uncommitted.create_preview_commit(tree, names, _UNCOMMITTED_SUBJECT, may_sign=False)
-    has_work = not worktree_journal.is_commit_reachable_from_other_refs(repo.main.path, tree.branch, head)
-    if has_work:
-        first_name = worktrees.branch_name_for_worktree(state.shortname)  # the branch may have been renamed
-        remove_worktree.save_commit_as_backup_ref(tree.path, landed.DISCARDED_REFS, first_name, head)
-    if head != tree.head:
-        git.read_output(tree.path, "update-ref", git.to_full_ref_name(tree.branch), head, tree.head)
+    tips = dict.fromkeys(filter(None, (head, own_tip * (own_branch != tree.branch))))
+    unsaved = [tip for tip in tips if not worktree_journal.is_commit_reachable_from_other_refs(top, own_branch, tip)]
+    for tip in unsaved:
+        remove_worktree.save_commit_as_backup_ref(top, landed.DISCARDED_REFS, first_name, tip)
+    is_usual = bool(own_branch) and own_branch == tree.branch and not tree.missing
+    if not tree.missing and (head != tree.head or state.operation):
+        git.read_output(tree.path, "update-ref", *["--no-deref"] * (not is_usual), "HEAD", head, tree.head)
         git.read_output(tree.path, "reset", "--quiet")
-    branch_error = remove_worktree.remove_worktree_and_branch(repo, tree._replace(head=head))
+    if is_usual:
+        branch_error = remove_worktree.remove_worktree_and_branch(repo, tree._replace(head=head))
+    else:
+        remove_worktree.remove_folder_only(repo, tree._replace(head=head), first_name)
+        branch_error = "" if own_branch == tree.branch or not tree.branch else "the worktree was not made with it"
+        if own_tip:
+            worktree_journal.delete_branch(top, own_branch, own_tip)
     base = ["--base", state.base] * (state.base != repo.main.branch)
-    return shlex.join(["sot-tui", "worktree-new", state.shortname, "--restore", *base]) * has_work, branch_error
+    return shlex.join(["sot-tui", "worktree-new", name, "--restore", *base]) * bool(unsaved), branch_error
+
+
+def get_name(repo: Repository, state: WorktreeState) -> str:
+    """Return the name by which any worktree is discarded and restored: that of its folder, without `REPO-wt-`."""
+    name = state.shortname or worktrees.worktree_name_from_path(state.tree.path, repo.project_path)
+    return name if worktrees.is_valid_worktree_name(name) else make_worktree_name(name) or "discarded"
+
+
+def _without(repo: Repository, tree: Worktree) -> Repository:
+    return repo._replace(linked=tuple(other for other in repo.linked if other.path != tree.path))
 
 
 def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.NewWorktree:
@@ -119,11 +148,11 @@ def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: remo
         raise RefusedError(reason)
     if reason := consent.describe_other_ignored_files(state):
         raise RefusedError(
-            f"{reason}. To delete them too, run sot-tui worktree-clean --discard --ignored {state.shortname}"
+            f"{reason}. To delete them too, run sot-tui worktree-clean --discard --ignored {get_name(repo, state)}"
         )
     remove_worktree.tear_down(home.clock, folder)
     restore, branch_error = save_work_and_remove_worktree(repo, state)
     if branch_error:
         return f"Removed the worktree of {tree.branch}; the branch stays: {branch_error}"
     project = paths.abbreviate_home(repo.main.path, os.path.expanduser("~"))
-    return f"Discarded {tree.branch}" + f". To get it back, run in {project}: {restore}" * bool(restore)
+    return f"Discarded {tree.branch or tree.path}" + f". To get it back, run in {project}: {restore}" * bool(restore)

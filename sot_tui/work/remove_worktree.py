@@ -179,6 +179,16 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
     return ""
 
 
+def remove_folder_only(repo: Repository, tree: Worktree, name: str) -> None:
+    """Remove a worktree that has left its own branch, or whose folder is gone. Its commits are saved under `name`."""
+    if not tree.missing:
+        _save_reflog_commits(repo.main.path, tree._replace(branch=name), "HEAD")
+        _delete_disposable_untracked_files(tree._replace(branch=name))
+    removal = git.run(repo.main.path, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True)
+    if not removal.ok:
+        raise RefusedError(removal.error)
+
+
 def _delete_disposable_untracked_files(tree: Worktree) -> None:
     """Delete what would make git refuse the removal. All but caches is saved: the user may write during a set-up."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
@@ -197,11 +207,14 @@ def _delete_disposable_untracked_files(tree: Worktree) -> None:
 
 
 def _save_unreachable_commits(top: str, tree: Worktree) -> None:
-    ref = git.to_full_ref_name(tree.branch)
-    others = ("--not", "--branches", "--glob=refs/sot-tui/*")
     if not worktree_journal.is_commit_reachable_from_other_refs(top, tree.branch, tree.head):
         save_commit_as_backup_ref(top, SQUASHED_REFS, tree.branch, tree.head)
-    candidates = git.read_output(tree.path, "rev-list", "--walk-reflogs", "HEAD", ref, "--").split()
+    _save_reflog_commits(top, tree, "HEAD", git.to_full_ref_name(tree.branch))
+
+
+def _save_reflog_commits(top: str, tree: Worktree, *refs: str) -> None:
+    others = ("--not", "--branches", "--glob=refs/sot-tui/*")
+    candidates = git.read_output(tree.path, "rev-list", "--walk-reflogs", *refs, "--").split()
     candidates += git.read_output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
     unreachable = git.read_output(
         tree.path, "rev-list", "--parents", "--stdin", *others, tree.head, stdin_data="\n".join(candidates).encode()
@@ -218,12 +231,18 @@ def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> di
     base. Returns the updated origin records, keyed by each worktree's git folder.
     """
     stacked = {}
-    for git_folder in filter(None, (worktrees.read_gitdir_from_dot_git_file(other.path) for other in repo.linked)):
-        origin = base_branch.read_worktree_origin(git_folder)
-        if origin and tree.branch in (chain := (origin.base, *origin.fallbacks)):
+    for other in repo.linked:
+        git_folder = worktrees.read_gitdir_from_dot_git_file(other.path)
+        origin = base_branch.read_worktree_origin(git_folder) if git_folder else None
+        if origin and tree.branch and tree.branch in (origin.builds_on, *(chain := (origin.base, *origin.fallbacks))):
             below = worktree_state.find_base_branch(repo, tree).name
             names = list(dict.fromkeys(filter(None, (below if name == tree.branch else name for name in chain))))
-            stacked[git_folder] = origin._replace(base="".join(names[:1]), fallbacks=tuple(names[1:]))
+            stacked[git_folder] = origin._replace(
+                base="".join(names[:1]),
+                fallbacks=tuple(names[1:]),
+                builds_on=origin.builds_on * (origin.builds_on != tree.branch),
+                dropped=worktree_state.find_base_branch(repo, other).dropped,  # the reflog goes with the branch
+            )
     return stacked
 
 

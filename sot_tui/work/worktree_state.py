@@ -57,9 +57,8 @@ def read_worktree_state(
         )
         state = state._replace(shortname=state.shortname or _find_name_before_rename(repo, state))
         state = _add_uncommitted_counts_to_state(repo, state)
-        state = _add_base_comparison_to_state(
-            state._replace(base=base or find_base_branch(repo, tree).name or state.base)
-        )
+        own = find_base_branch(repo, tree)
+        state = _add_base_comparison_to_state(state._replace(base=base or own.name or state.base), own.dropped)
     except (SotError, OSError) as error:
         errors.append(describe_error(error))
     return state._replace(error="; ".join(errors))
@@ -104,10 +103,10 @@ def _add_uncommitted_counts_to_state(repo: Repository, state: WorktreeState) -> 
     return state._replace(changes=worktrees.count_uncommitted_files(os.fsencode(status)), blocking_ignored=ignored)
 
 
-def _add_base_comparison_to_state(state: WorktreeState) -> WorktreeState:
+def _add_base_comparison_to_state(state: WorktreeState, dropped: tuple[str, ...]) -> WorktreeState:
     reader = GitReader(state.tree.path)
     head = reader.read_output_text("rev-parse", "--verify", "HEAD")
-    comparison = landed.compare_commit_with_target_branch(reader, state.base, head, state.tree.branch)
+    comparison = landed.compare_commit_with_target_branch(reader, state.base, head, state.tree.branch, dropped=dropped)
     base = refs.read_branch_refs(reader, state.base)
     ahead = len(comparison.unmerged)
     if comparison.squashed:

@@ -59,6 +59,10 @@ class WorktreeOrigin(NamedTuple):
     """The starting commit."""
     fallbacks: tuple[str, ...] = ()
     """The base's own base, then that branch's base and so on, for when the base has been deleted."""
+    builds_on: str = ""
+    """A branch that its agent was asked to merge. It is the base for as long as the worktree has its unmerged work."""
+    dropped: tuple[str, ...] = ()
+    """The commits that it has from a base which dropped them and was then removed."""
 
 
 class UncommittedFileCounts(NamedTuple):
@@ -190,8 +194,13 @@ def detect_git_operation_in_progress(names: list[str]) -> str:
 
 
 def format_worktree_origin(origin: WorktreeOrigin) -> str:
-    fallbacks = f"fallbacks={' '.join(origin.fallbacks)}\n" if origin.fallbacks else ""
-    return f"base={origin.base}\nstart={origin.start}\n{fallbacks}"
+    extra = {
+        "fallbacks": " ".join(origin.fallbacks),
+        "builds_on": origin.builds_on,
+        "dropped": " ".join(origin.dropped),
+    }
+    lines = (f"{name}={value}\n" for name, value in extra.items() if value)
+    return f"base={origin.base}\nstart={origin.start}\n{''.join(lines)}"
 
 
 def parse_worktree_origin(text: str) -> WorktreeOrigin | None:
@@ -199,7 +208,8 @@ def parse_worktree_origin(text: str) -> WorktreeOrigin | None:
     fields = dict(line.partition("=")[::2] for line in text.splitlines())
     if "base" not in fields or not fields.get("start") or not text.endswith("\n"):
         return None
-    return WorktreeOrigin(fields["base"], fields["start"], tuple(fields.get("fallbacks", "").split()))
+    fallbacks, dropped = (tuple(fields.get(name, "").split()) for name in ("fallbacks", "dropped"))
+    return WorktreeOrigin(fields["base"], fields["start"], fallbacks, fields.get("builds_on", ""), dropped)
 
 
 def read_gitdir_from_dot_git_file(top: str) -> str:

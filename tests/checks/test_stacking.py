@@ -37,7 +37,7 @@ def test_chain_of_three_shows_own_changes_and_merges_in_one_batch(project, shop,
 
     assert list(states(merges).items()) == [("a", "merged"), ("b", "merged"), ("c", "merged")], merges
     assert [(project.work / name).read_text() for name in ("a", "b", "shared")] == ["a\n", "b\n", "c\n"]
-    assert "Uncommitted work" not in project.git("log", "main")
+    assert "sot-tui@localhost" not in project.git("log", "main")
     assert not any(tree.exists() for tree in (first, second, third)), merges
     assert len(shop.runs()) == 3
 
@@ -71,13 +71,15 @@ def test_follower_recognises_its_predecessor_when_that_is_merged_in_a_shell(proj
     assert (project.work / "shared").read_text() == "b\n"
 
 
-@pytest.mark.parametrize("undo", [("reset", "-q", "--hard", "HEAD^"), ("revert", "--no-edit", "HEAD")])
-def test_follower_shows_the_borrowed_work_once_the_base_has_lost_it(project, shop, undo):
+@pytest.mark.parametrize(
+    ("undo", "files"), [(("reset", "-q", "--hard", "HEAD^"), ["a", "b"]), (("revert", "--no-edit", "HEAD"), ["b"])]
+)
+def test_follower_brings_the_borrowed_work_after_a_reset_but_not_after_a_revert(project, shop, undo, files):
     shop.add("a", {"a": "a\n"})
     second = shop.add("b", {"b": "b\n"}, after="a")
     project.merge("a", "--commit", "--yes")
     project.git(*undo)
-    assert list_changes(second) == ("main", ["a", "b"])
+    assert list_changes(second) == ("main", files)
 
 
 def test_batch_when_the_predecessor_fails_then_its_follower_does_not_land(project, shop, machine):

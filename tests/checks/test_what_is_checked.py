@@ -53,7 +53,16 @@ def test_failure_is_blamed_on_the_agent_only_if_the_base_passes(project, shop):
     project.save(project.work, {"broken": "old\n"})
     check, details = shop.check("b")
     assert (check.state, details.fix_prompt) == (CheckState.BASE_FAILS, "")
-    assert shop.check("a").check[:2] == (CheckState.FAILED, "wt/a conflicts with main in broken")
+
+
+def test_conflict_is_no_failure_and_hides_none(project, shop):
+    shop.add("a", {"same": "a\n"})
+    shop.add("b", {"same": "b\n", "broken": "test_tax\n"})
+    project.save(project.work, {"same": "main\n"})
+    (passed, details), (failed, both) = shop.check("a"), shop.check("b")
+    assert (passed.state, passed.conflicts, "checked alone" in details.message) == (CheckState.PASSED, ("same",), True)
+    assert (failed.state, failed.summary, failed.conflicts) == (CheckState.FAILED, "FAILED test_tax", ("same",))
+    assert ("git merge main" in both.fix_prompt, "> FAILED test_tax" in both.fix_prompt) == (True, True)
 
 
 @pytest.mark.parametrize("setting", ["check", "setup", "teardown"])

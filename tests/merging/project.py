@@ -5,6 +5,7 @@ import os
 import shutil
 
 from sot_tui.work import new_worktree
+from sot_tui.work.merge import landing
 from tests.support.screens.real_engine import put_entries
 from tests.worktrees.e2e.test_worktrees import Repository
 
@@ -92,3 +93,11 @@ def files_in(folder):
         for path in (folder / parent / name for name in names if name != ".git"):
             contents[path] = path.read_bytes()
     return contents
+
+
+def merge_one(context, plan, options, builds=1):
+    return landing.land_tasks(context, [landing.MergeTask(plan, options, len(plan.commit_subjects))], builds)[0]
+
+
+def rehearse_one(context, plan, options):
+    return landing.rehearse_tasks(context, [landing.MergeTask(plan, options, len(plan.commit_subjects))])[0]

@@ -92,7 +92,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.wait_for_text("Yes, squash (y)")
     terminal.press("I")
     terminal.wait_for_text("refs/sot-tui/merged/wt/docs")
-    terminal.click("Squash", beside="Cancel")
+    terminal.click("Yes, squash", beside="Cancel")
     merged("docs", "Squashed")
 
     # A conflict goes back to its agent.

@@ -128,3 +128,34 @@ async def test_dashboard_when_nothing_would_keep_the_worktree_then_x_offers_to_d
         message = opened.app.window_state.last_outcome.sentence
     assert is_gone(project)
     assert restore(project, message) == (["?? new"], {"new": "untracked\n"})
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "git switch -q --detach",
+        "git switch -qc other",
+        "git switch -q --detach main; echo other >a; git add a; git commit -qm Other; git merge wt/a",
+        "git switch -q --detach main; echo other >a; git add a; git commit -qm Other; git rebase HEAD wt/a",
+        "rm -r $PWD",
+    ],
+)
+def test_discard_when_the_worktree_has_left_its_branch_then_it_goes_and_its_work_is_saved(project, change):
+    tree, tip = project.agent("a"), project.tip("wt/a")
+    subprocess.run(["sh", "-c", f"echo draft >notes; {change}"], cwd=tree, capture_output=True, check=False)
+    had_notes = (tree / "notes").exists()
+    assert "--restore" in project.run("worktree-clean", "--discard", "a")[0]
+    assert (tree.exists(), project.git("branch", "--list", "wt/a"), tip in project.git("rev-list", "--all")) == (
+        False, "", True,
+    )  # fmt: skip
+    assert ("+draft" in project.git("log", "-p", "--glob=refs/sot-tui")) == had_notes
+    project.run("worktree-new", "a")
+
+
+def test_discard_when_another_tool_made_the_worktree_then_its_branch_stays(project):
+    project.git("worktree", "add", "-qb", "spike", str(tree := project.work.parent / "My spike"))
+    project.write(tree, {"notes": "draft\n"})
+    project.run("worktree-clean", "--discard", "My spike")
+    assert (tree.exists(), project.tip("spike")) == (False, project.tip("main"))
+    project.run("worktree-new", "spike", "--restore")
+    assert (project.tree("spike") / "notes").read_text() == "draft\n"

@@ -68,19 +68,21 @@ def test_queue_when_things_change_after_the_plan_then_only_what_was_shown_lands(
     gate.touch()
     merges = wait_for_batch(machine, "b")
 
-    expected = {"first": "merged", "moved": "failed", "edited": "failed", "cancelled": "cancelled", "last": "merged"}
+    expected = {"first": "merged", "moved": "failed", "edited": "merged", "cancelled": "cancelled", "last": "merged"}
     assert states(merges) == expected
     assert project.git("ls-tree", "--name-only", "main").split() == [
         ".gitignore",
+        "edited",
         "first",
         "forgotten",
         "last",
+        "note",
         "one",
         "pulled",
     ]
-    assert len(gate.with_suffix(".pids").read_text().split()) == 3  # the first was checked again on the moved target
+    assert (project.work / "note").read_text() == "shown\n"
     assert "Add the rest" in project.git("log", "--format=%s", "main")
-    assert project.git("status", "-s", at=project.tree("edited")) == "?? note\n"
+    assert project.git("status", "-s", at=project.tree("edited")) == " M note\n"
     line = until(lambda: [line for line in logged_merges() if "Merged wt/last into main" in line])[0]
     assert f"by a command (pid {os.getpid()}" in line
 
@@ -221,7 +223,7 @@ def test_queue_when_the_hosting_dashboard_closes_then_a_daemon_finishes_it(proje
     until(lambda: machine.ask("ping"))
     batch = enqueue(machine, "a", "b")
     first_check = wait_for_check(gate)
-    terminal.wait_for_text("(1 of 2) · L shows the queue")
+    terminal.wait_for_text("Merging 2 tasks · L shows the queue")
     terminal.press("q")
     terminal.wait_for_text("The merge queue continues")
     wait_until_gone(first_check)

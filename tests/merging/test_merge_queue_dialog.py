@@ -22,7 +22,7 @@ async def mark_and_plan(opened, names):
         opened.nav.select(name)
         await opened.pilot.press("plus")
     await opened.pilot.press("M")
-    await sees(opened, f"{len(names)} branches into main")
+    await sees(opened, f"{len(names)} tasks into main?")
 
 
 def states(opened):
@@ -44,10 +44,9 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
 
     async with joined_dashboard(comm_home, (120, 40)) as opened:
         await mark_and_plan(opened, work)
-        await sees(opened, "wt/b1 conflicts with main", "wt/b7 conflicts with main")
+        await sees(opened, "8 land together, after one check", '"b1" conflicts with main in left')
+        assert "Method" not in opened.screen_text()
         await opened.pilot.press("ctrl+s")
-        for count in range(1, 11):
-            await opened.until(lambda n=count: sum(not item.is_pending for item in opened.fleet.merges.values()) >= n)
         await sees(opened, "7 merged, 3 not merged", "r sends this prompt")
         assert not any(read_inbox(comm_home, name) for name in work)
 
@@ -66,9 +65,7 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
     assert "main" in prompts["b5"]
     landed = project.git("rev-list", "--first-parent", f"{start}..main").split()
     assert len(landed) == 7
-    for commit in landed:
-        project.git("checkout", "-q", commit)
-        project.git("-c", f"alias.check=!{CHECK}", "check")
+    project.git("-c", f"alias.check=!{CHECK}", "check")
     assert project.git("branch", "--list", "wt/*", "--format=%(refname:short)").split() == ["wt/b1", "wt/b5", "wt/b7"]
 
 
@@ -79,14 +76,14 @@ async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_
     before = project.tip("main")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         await mark_and_plan(opened, "ab")
-        await sees(opened, "Will conflict after a")
+        await sees(opened, '1 stays: "b" conflicts with "a" in same')
         await opened.pilot.press("ctrl+s")
-        await sees(opened, "1 running, 1 waiting", "pid ")
+        await sees(opened, "2 running", "pid ")
         pid = int(opened.screen_text().split("pid ")[1].split()[0])
         await opened.pilot.press("tab")
         assert opened.app.focused.id == "merges-output"
         await opened.pilot.press("escape")
-        await sees(opened, "Merging a (1 of 2)", "merging", "to merge")
+        await sees(opened, "Merging 2 tasks", "merging")
         assert not opened.app.window_state.marked
         await opened.pilot.press("M", "X")
         await opened.until(lambda: states(opened) == [MergeState.CANCELLED] * 2)
@@ -154,15 +151,11 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
             opened.nav.select(name)
             await opened.pilot.press("plus")
         await opened.pilot.press("M")
-        await sees(
-            opened, "Merge 2 branches into main, one after the other", "● commit first", "Cancel (n) Yes, merge (y)"
-        )
+        await sees(opened, "Merge 2 tasks into main?", '"b" conflicts with "a" in shop.py', "Cancel (n) Yes, merge (y)")
         await opened.pilot.press("S")
-        await sees(opened, "Merge 1 of 2 branches into main", "Uncommitted ● leave out", "Adds 1 commit to main")
-        assert "one after the other" not in opened.screen_text()
-        await opened.pilot.press("S")
-        await sees(opened, "uncommitted work committed and merged", "Conflicts Will conflict after a: shop.py")
-        assert "Already merged" not in opened.screen_text()
+        await sees(opened, "1 lands, without a check", "nothing to merge until the work in wt/a is committed")
+        await opened.pilot.press("S", "I")
+        await sees(opened, "● commit first", '"b" conflicts with "a" in shop.py', "Commits 1 uncommitted file")
         assert "None" not in opened.screen_text()
         await opened.pilot.press("ctrl+s")
         await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
@@ -182,7 +175,7 @@ async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are
     async with joined_dashboard(comm_home, (120, 50)) as opened:
         await mark_and_plan(opened, "ab")
         await opened.pilot.press("S")
-        await sees(opened, "Conflicts are not known, because a was not tried")
+        await sees(opened, 'Conflicts of "a" are not known')
         assert "None" not in opened.screen_text()
 
 

@@ -49,6 +49,7 @@ def test_squash_when_work_goes_on_then_exactly_the_kept_commits_count_as_saved(p
     assert "Removed its worktree and branch" in project.merge("a", "--squash")
     assert project.git("log", "--format=%s").splitlines() == ["Second round", "Write a", "one"]
     kept = {f"merged/wt/a/{first}", f"merged/wt/a/{second}", f"reflog/wt/a/{amended}"}
+    kept |= {f"landed/{first}", f"landed/{second}"}
     assert set(project.git("for-each-ref", "--format=%(refname:strip=2)").split()) == {"main", *kept}
 
 

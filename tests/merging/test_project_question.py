@@ -139,7 +139,8 @@ async def test_dialog_when_a_teardown_cannot_be_shown_whole_then_it_is_neither_a
         ("# Größe ändern\nmehr", "grosse-andern-mehr", "Größe ändern"),
         ("do it", "do-it", "Do it"),
         ("/review", "review", ""),
-        ("word " * 30, "word-word-word", "Word" + " word" * 13 + "…"),
+        ("word " * 30, "word-word-word", ""),
+        ("Round the tax per line, because " + "totals differ " * 9, "round-tax-per", "Round the tax per line"),
     ],
 )
 def test_task_when_it_has_filler_words_then_name_and_subject_leave_them_out(task, name, subject):

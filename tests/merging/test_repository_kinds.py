@@ -5,8 +5,9 @@ import subprocess
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merge import plan as plans, steps, undo
+from sot_tui.work.merge import plan as plans, undo
 from sot_tui.work.merge.context import MergeContext
+from tests.merging.project import merge_one
 from tests.worktrees.e2e.test_worktrees import PERSON
 
 SCRIPT = """
@@ -38,7 +39,7 @@ def test_merge_when_the_repository_is_unusual_then_it_is_checked_landed_and_undo
     home, output, before = get_current_comm_home(), [], git("rev-parse", "main")
     context = MergeContext(home, list, lambda _: None, output.append)
     plan = plans.plan_merge(home, f"{folder}/work", [], "main", clean=False)
-    assert steps.execute_merge_plan(context, plan, plans.MergeOptions("merge", clean=False)).ok
+    assert merge_one(context, plan, plans.MergeOptions("merge", clean=False)).ok
     assert (b"".join(output), git("show", "main:n")) == (b"n\n1\n1\n", "n\n")
     git("fsck", "--connectivity-only")
     assert undo.execute_undo(context, undo.plan_undo(home, f"{folder}/work", [])).ok

@@ -10,8 +10,9 @@ import pytest
 from hypothesis import HealthCheck, assume, event, example, given, settings, strategies as st
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merge import plan as plans, steps
+from sot_tui.work.merge import plan as plans
 from sot_tui.work.merge.context import MergeContext
+from tests.merging.project import merge_one, rehearse_one
 from tests.worktrees.e2e.test_worktrees import PERSON
 
 pytestmark = pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="signs with an ssh key")
@@ -112,7 +113,8 @@ def merge_with_plain_git(folder, method):
     }; old=$(git rev-parse HEAD)
     """
     scripts = {
-        "merge": """{ git merge --no-edit work || resolved; } &&
+        "merge": """[ $(git rev-list --count main..work) = 1 ] || [ "$(git config merge.ff)" = only ] || ff=--no-ff
+            { git merge --no-edit $ff work || resolved; } &&
             { [ $(git rev-parse HEAD) != $old ] || git commit --no-edit --cleanup=strip; }""",
         "squash": """{ git merge --squash --ff work || resolved; } && { git diff --cached --quiet || {
             printf 'Squash\\n\\n'
@@ -141,17 +143,19 @@ def compare_with_git(key, drawn):
         context = MergeContext(home, list, lambda _: None, lambda _: None)
         options = plans.MergeOptions(drawn["method"], clean=False)
         predicted, result = (
-            steps.dry_run_merge(context, plan, options),
-            steps.execute_merge_plan(context, plan, options),
+            rehearse_one(context, plan, options),
+            merge_one(context, plan, options),
         )
         assert predicted.ok == result.ok
         assume("A rebase would drop changes" not in result.message)  # git drops them without a word
+        assume("merge.ff allows no merge commit" not in result.message or not accepted)  # git pushes main aside
         event(f"{drawn['method']}: {result.failure or 'landed'}")
         assert result.ok == accepted, result
         assert describe_result(main) == (describe_result(plain) if accepted else before)
         assert shell(main, "git status --porcelain; git fsck --connectivity-only --no-dangling") == ""
         if accepted and drawn["method"] != "squash":
             assert predicted.commit == shell(main, "git rev-parse main").strip()
+        if accepted and drawn["method"] == "rebase":  # a merge's message names the task
             assert predicted.commit == shell(plain, "git rev-parse main").strip()
 
 

@@ -9,9 +9,9 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merge import messages, plan as plans, records, steps
+from sot_tui.work.merge import messages, plan as plans, records
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeStage
-from tests.merging.project import LONG_AGO
+from tests.merging.project import LONG_AGO, merge_one
 from tests.support.machine import until
 
 pytestmark = pytest.mark.e2e
@@ -26,7 +26,7 @@ def execute(project, name, *, method="merge", merge_id="", **callbacks):
     home = get_current_comm_home()
     context = MergeContext(home, list, lambda _: None, lambda _: None)._replace(**callbacks)
     plan = plans.plan_merge(home, str(project.tree(name)), [], clean=False)
-    return steps.execute_merge_plan(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
+    return merge_one(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
 
 
 def test_check_when_branches_pass_only_alone_or_with_a_forgotten_file_then_they_are_skipped(project):
@@ -126,7 +126,7 @@ def test_target_when_it_moves_twice_then_only_a_third_build_lands_and_files_are_
     home = get_current_comm_home()
     plan = plans.plan_merge(home, str(project.tree("a")), [], clean=False)
     options = plans.MergeOptions("merge", clean=False, commit_message="Finish")
-    result = steps.execute_merge_plan(MergeContext(home, list, print, len), plan, options, builds)
+    result = merge_one(MergeContext(home, list, print, len), plan, options, builds)
     assert result.failure is (None if builds == 3 else MergeFailureReason.TARGET_MOVED)
     subjects = project.git("log", "--format=%s").splitlines()
     assert (subjects.count("meanwhile"), subjects.count("Finish")) == (2, builds - 2)
@@ -177,8 +177,8 @@ def test_suggested_commit_message_says_whether_files_are_added_or_removed(projec
     tree = project.agent("a", {"old": "1"})
 
     def suggestion():
-        return messages.suggest_commit_message(
-            topics=(), plan=plans.plan_merge(get_current_comm_home(), str(tree), [], clean=False)
+        return messages.suggest_commit_subject(
+            plans.plan_merge(get_current_comm_home(), str(tree), [], clean=False), ""
         )
 
     project.write(tree, {"new": "1"})
@@ -223,11 +223,11 @@ def test_leftovers_when_committed_then_a_refusal_keeps_the_index_and_staged_text
     home = get_current_comm_home()
     plan, context = plans.plan_merge(home, str(tree), []), MergeContext(home, list, lambda _: None, lambda _: None)
     project.write(tree, {"dir/new": "edited after the plan was shown"})
-    unseen = steps.execute_merge_plan(context, plan, plans.MergeOptions("merge", commit_message="Finish"))
+    unseen = merge_one(context, plan, plans.MergeOptions("merge", commit_message="Finish"))
     assert unseen.failure is MergeFailureReason.BRANCH_CHANGED
 
     assert "Removed its worktree" in project.merge("a", "--commit-message", "Finish")
-    assert project.git("log", "--format=%s").splitlines() == ["Finish", "Write a", "one"]
+    assert project.git("log", "--format=%s", "main^2").splitlines() == ["Finish", "Write a", "one"]
     assert "+staged" in project.git("log", "-p", "--glob=refs/sot-tui/reflog")
 
 

@@ -138,6 +138,19 @@ def test_merged_when_there_are_newer_commits_then_only_they_get_a_pull_request(s
     assert (github.pulls[1].title, github.pulls[1].commits) == ("Write later", [shop.tip("wt/a")])
 
 
+def test_open_when_an_earlier_task_left_a_branch_of_that_name_then_it_gets_its_own(shop, github):
+    shop.agent("a")
+    shop.merge("a", "--pr")
+    earlier = shop.tip("wt/a")
+    shop.run("worktree-clean", "--discard", "a")
+    tree = shop.agent("a", {"other": "work\n"})
+    shop.merge("a", "--pr")
+    shop.save(tree, {"other": "more work\n"})
+    shop.merge("a", "--pr")
+    assert [pull.title for pull in github.pulls] == ["Write a", "Write other"]
+    assert (github.tip("wt/a"), github.tip("wt/a-2")) == (earlier, shop.tip("wt/a"))
+
+
 def test_merged_when_it_was_reverted_then_the_worktree_stays(shop, github):
     tree = shop.agent("a")
     shop.merge("a", "--pr")

@@ -18,7 +18,7 @@ class CheckState(Enum):
     """It runs, or waits for other checks or a merge."""
     PASSED = "passed"
     FAILED = "failed"
-    """The work fails the set-up or the check, exceeds the time limit, or conflicts with its base."""
+    """The work fails the set-up or the check, or exceeds the time limit. Work that conflicts is checked alone."""
     BASE_FAILS = "base_fails"
     """The base fails without the agent's work too."""
     NO_CHANGES = "no_changes"
@@ -56,6 +56,8 @@ class WorkCheck(NamedTuple):
     """Like `finished_at`, but later than that of the work that it is stacked on."""
     cost: float | None = None
     """The most that the agent has reported for its conversation, in dollars."""
+    conflicts: tuple[str, ...] | None = None
+    """The first few files in which the work conflicts with its base; None if that is not known."""
 
     @property
     def needs_a_look(self) -> bool:

@@ -51,11 +51,11 @@ class CheckRecord(NamedTuple):
     def restart(self, state: CheckState) -> CheckRecord:
         """Return this record without its result. If a try was on its way, that attempt begins."""
         old = self.check
-        check = old._replace(state=state, summary="", commit="", changed_tests=(), will_retry=False)
+        check = old._replace(state=state, summary="", commit="", changed_tests=(), will_retry=False, conflicts=None)
         return self._replace(check=check._replace(attempt=old.attempt + old.will_retry))
 
     def with_result(self, report: CheckReport) -> CheckRecord:
-        names = ("state", "summary", "branch", "base", "commit", "changed_tests")
+        names = ("state", "summary", "branch", "base", "commit", "changed_tests", "conflicts")
         found = {name: getattr(report.check, name) for name in names}
         return self._replace(check=self.check._replace(**found), details=report.details)
 

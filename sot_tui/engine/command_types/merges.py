@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base.git.landing import LandingForecast  # noqa: TC001  (the decoder reads annotations)
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
@@ -33,6 +34,9 @@ class UserConfirmedMergePlan:
     """The ignored files that the clean-up may delete, although they exist only in the worktree."""
     files: tuple[str, ...] | None = None
     """In the main checkout, the uncommitted files that the user chose."""
+    subject: str = ""
+    """This and `task` say what the agent was asked, for the commit messages."""
+    task: str = ""
 
 
 @frozen
@@ -121,7 +125,7 @@ class MergePreview:
     can_open_pull_request: bool = False
     unsent_comments: int = 0
     warning: str = ""
-    """A conflict that only arises after the branches before it in the queue have landed."""
+    """Why it will not land with the others, for released dashboards."""
     warning_if_committed: str = ""
     """The same, if the uncommitted work of every agent in the queue is committed first."""
     has_edits_since_failed_check: bool = False
@@ -132,6 +136,12 @@ class MergePreview:
     ignored_files: tuple[str, ...] = ()
     """The ignored files that keep the worktree unless the user agrees to delete them."""
     files: tuple[UncommittedFile, ...] = ()
+    forecast: LandingForecast | None = None
+    """Released engines send none. They merge and check one branch after the other."""
+    forecast_if_committed: LandingForecast | None = None
+    check_secs: int = 0
+    """How long the set-up and check took last time, if that is known."""
+    are_commands_approved: bool = False
 
 
 @frozen
@@ -144,7 +154,7 @@ class MergePreviews(ResultWithErrorField):
 
 @frozen
 class PreviewMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_merges", access=USER_ONLY, if_refused=""):
-    """Work out what merging these agents' branches, one after the other, would do. No file or branch changes."""
+    """Work out what landing these agents' branches together would do. No file or branch changes."""
 
     agents: tuple[str, ...]
     """Keys of list entries."""
@@ -201,6 +211,8 @@ class MergeOutputTail(ResultWithErrorField):
     """The check or set-up failed, and the worktree had uncommitted files that it did not see."""
     is_project_at_fault: bool = False
     """The check or set-up failed for a reason that is not the agent's work."""
+    is_conflict: bool | None = None
+    """None from a released engine, which does not know `SendBackTasks` either."""
 
 
 @frozen
@@ -208,6 +220,25 @@ class ReadMergeOutput(Command[MergeOutputTail], name="read_merge_output", access
     """Return the output of a running or finished merge."""
 
     id: str
+
+
+@frozen
+class TaskToSendBack:
+    agent: str
+    prompt: str = ""
+    """Asks it to fix what stopped its merge. Empty if it only follows another of the tasks."""
+    is_conflict: bool = False
+
+
+@frozen
+class SendBackTasks(Command[CommandOutcome], name="send_back", if_refused="nothing was sent"):
+    """Prompt the agents of tasks that did not land. Those that change the same files build on one another."""
+
+    id: str
+    """Chosen by the sender, so that repeating a command whose reply was lost sends nothing twice."""
+    tasks: tuple[TaskToSendBack, ...]
+    method: str = ""
+    """How they are to be merged; by default as in their last merge."""
 
 
 @frozen

@@ -12,7 +12,7 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_local_work
 from sot_tui.fleet.planned import readiness
-from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, KINDS, MERGED, RESET, ConditionVerdict
+from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, KINDS, MERGED, NEXT_TURN, RESET, ConditionVerdict
 from sot_tui.fleet.queries.agent_names import resolve_agent_or_task
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
@@ -66,12 +66,13 @@ class ConditionJudge:
             raise RefusedError("that start condition is unknown here, or more than a year away")
         if condition.kind == RESET:
             return condition._replace(at=self._find_next_reset(waiter, plan))
-        if condition.kind not in {AFTER, MERGED}:
+        if condition.kind not in {AFTER, MERGED, NEXT_TURN}:
             return condition
         marks = await core.pool.run(UserPreferencesFile(core.home, core.environ).read)
         agent = resolve_agent_or_task(core.fleet, marks, condition.name)
         name, task = labels.display_name(core.fleet, agent), agent.planned
-        condition = condition._replace(at=now, name=name, folder=task.folder if task else agent.work_folder)
+        since = condition.at if condition.kind == NEXT_TURN else now
+        condition = condition._replace(at=since, name=name, folder=task.folder if task else agent.work_folder)
         if readiness.would_wait_for_itself(core.fleet, waiter, condition.folder):
             raise RefusedError(f"waiting for {name} would make a cycle, in which nothing starts")
         if not (task.has_worktree if task else has_local_work(agent) and await self._has_base_branch(condition, agent)):
@@ -136,7 +137,7 @@ class ConditionJudge:
         """Judge a condition without regard to free places and usage limits. It never waits for git, so poll it."""
         if condition.kind not in KINDS:
             return ConditionVerdict(obstacle="a newer version planned it", needs_user=True)
-        if condition.kind not in {AFTER, MERGED}:
+        if condition.kind not in {AFTER, MERGED, NEXT_TURN}:
             return ConditionVerdict(condition.kind not in {AT, RESET} or self._clock.now() >= condition.at)
         verdict, mono = self._judge_predecessor(condition), self._clock.monotonic()
         if not verdict.needs_user:
@@ -160,7 +161,7 @@ class ConditionJudge:
             return ConditionVerdict(obstacle=f"{name} was removed, and no merge of it was found", needs_user=True)
         if agent:
             return readiness.judge_predecessor(fleet, condition, agent, now)
-        is_stuck = condition.kind == AFTER
+        is_stuck = condition.kind != MERGED
         return ConditionVerdict(obstacle=f"{name} has no agent" * is_stuck, needs_user=is_stuck)
 
     def _follow(self, condition: StartCondition, agent: AgentView | None) -> _Predecessor:

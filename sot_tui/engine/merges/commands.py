@@ -34,10 +34,13 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
+from sot_tui.history.agent_task import read_task
 from sot_tui.work import discard_worktree, git
 from sot_tui.work.merge.context import MergeFailureReason
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.fleet.values import Fleet
 
 T = TypeVar("T")
@@ -59,6 +62,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         command.asker,
         task="plan",
         agents=agents,
+        tasks=await context.in_thread(partial(_read_tasks, context, command.agents)),
         into=command.into,
         delete_ignored=command.delete_ignored,
         files=command.files,
@@ -73,6 +77,11 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         for preview in previews
     ]
     return MergePreviews(tuple(annotated))
+
+
+def _read_tasks(context: CommandContext, keys: Sequence[str]) -> dict[str, str]:
+    agents = filter(None, map(get_roster(context.core.fleet).find, keys))
+    return {agent.id: read_task(context.home, context.core.environ, agent) for agent in agents}
 
 
 def _describe_doubts(context: CommandContext, preview: MergePreview) -> str:
@@ -154,6 +163,7 @@ async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) 
         job.fix_prompt,
         ran_without_uncommitted_files=job.ran_without_files,
         is_project_at_fault=job.failure is MergeFailureReason.PROJECT,
+        is_conflict=job.failure is MergeFailureReason.CONFLICT,
     )
 
 

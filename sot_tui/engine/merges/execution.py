@@ -12,14 +12,13 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.merges.previews import build_merge_confirmation_details
 from sot_tui.work import git
-from sot_tui.work.merge import locking, plan as plans, records, steps, uncommitted, undo
+from sot_tui.work.merge import landing, locking, messages, plan as plans, records, steps, uncommitted, undo
 from sot_tui.work.merge.context import MergeResult, MergeStoppedError
 from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.engine.command_types.merges import UndoMerge
     from sot_tui.engine.merges.store import MergeJob
@@ -31,24 +30,36 @@ MAX_ATTEMPTS = 3
 _PAST_TENSE = {plans.SQUASH: "Squashed", plans.REBASE: "Rebased"}
 
 
-class MergeAttempt:
-    """One attempt to carry out a queued merge of an agent's branch.
+def land_jobs(
+    context: MergeContext, jobs: Sequence[MergeJob], store_leftovers: Callable[[Mapping[str, str]], None]
+) -> list[MergeResult]:
+    """Land queued merges together, and return each one's result.
 
-    If the agent has uncommitted files, the attempt builds a git tree that includes them and passes its id to the
-    `store_leftovers_tree` callback. The callback must save the id to disk before returning, so that a retry can
-    recognise the commit made from that tree.
+    `store_leftovers` gets the git tree that committing each job's uncommitted files will make. It must save them to
+    disk before it returns, so that a retry can recognise those commits.
     """
+    attempts, results, tasks = [_MergeAttempt(context, job) for job in jobs], {}, {}
+    for position, attempt in enumerate(attempts):
+        try:
+            if jobs[position].has_started and (earlier_result := attempt.finish_interrupted_merge()):
+                results[position] = earlier_result
+            else:
+                tasks[position] = attempt.replan_and_verify_unchanged()
+        except (SotError, OSError) as error:
+            results[position] = landing.describe_failure(error)
+    if trees := {job.id: attempt.leftovers for job, attempt in zip(jobs, attempts, strict=True) if attempt.leftovers}:
+        store_leftovers(trees)
+    results.update(zip(tasks, landing.land_tasks(context, list(tasks.values()), MAX_ATTEMPTS), strict=True))
+    return [results[position] for position in range(len(jobs))]
 
-    def __init__(self, context: MergeContext, job: MergeJob, store_leftovers_tree: Callable[[str], None]) -> None:
-        self._context, self._job, self._store_leftovers_tree = context, job, store_leftovers_tree
+
+class _MergeAttempt:
+    """One attempt to carry out a queued merge of an agent's branch."""
+
+    def __init__(self, context: MergeContext, job: MergeJob) -> None:
+        self._context, self._job = context, job
         self._shown, self._choices = job.request.shown, job.request.choices
-
-    def run(self) -> MergeResult:
-        """Merge the branch and clean up. Raises SotError if the plan differs from the one that the user confirmed."""
-        if self._job.has_started and (earlier_result := self._finish_interrupted_merge()):
-            return earlier_result
-        plan, options = self._replan_and_verify_unchanged()
-        return steps.execute_merge_plan(self._context, plan, options, builds=MAX_ATTEMPTS)
+        self.leftovers = ""
 
     def _replan_without_unconfirmed_cleanup(self) -> MergePlan:
         """Plan the merge again, against the current state of the target branch.
@@ -62,40 +73,38 @@ class MergeAttempt:
             shown.folder,
             context.list_occupants(),
             shown.target,
-            clean=self._choices.clean,
+            clean=self._choices.clean and not removes,  # the removal looks for itself, when the others have landed
             consent=RemovalConsent(shown.ignored),
             chosen=shown.files,
         )
         plan = plan._replace(rows=tuple(occupant for occupant in plan.rows if occupant.row in shown.rows))
-        reason = "" if removes else "the plan said that it would stay"
+        if removes:
+            return plan._replace(keep_reason="", keep_reason_if_committed="")
+        reason = "the plan said that it would stay"
         return plan._replace(
             keep_reason=plan.keep_reason or reason, keep_reason_if_committed=plan.keep_reason_if_committed or reason
         )
 
-    def _replan_and_verify_unchanged(self) -> tuple[MergePlan, plans.MergeOptions]:
+    def replan_and_verify_unchanged(self) -> landing.MergeTask:
+        """Raises SotError if the plan differs from the one that the user confirmed."""
         shown, choices = self._shown, self._choices
         own_commit = self._find_commit_from_earlier_attempt()
         plan = self._replan_without_unconfirmed_cleanup()
-        current = build_merge_confirmation_details(plan, shown.agent, shown.name)
-        commit_message = "" if own_commit else choices.commit_message
-        if (current.branch, current.head) != (shown.branch, own_commit or shown.head):
+        commit_message = "" if own_commit else messages.add_task(choices.commit_message, shown.task)
+        if (plan.source.branch, plan.source.head) != (shown.branch, own_commit or shown.head):
             raise steps.build_branch_changed_error(shown.branch)
-        if commit_message and current.uncommitted != shown.uncommitted:
+        if commit_message and plan.uncommitted_fingerprint * bool(plan.uncommitted_files) != shown.uncommitted:
             raise RefusedError(f"The uncommitted files in {shown.branch} have changed since you looked. Look again")
         steps.raise_if_commands_changed(plan, shown.setup, shown.check)
-        if current.commit_count > shown.commit_count + bool(own_commit):
-            raise RefusedError(f"{shown.branch} would now bring commits that were not in the plan. Look again")
         options = plans.MergeOptions(
-            choices.method, choices.clean, message=choices.message, commit_message=commit_message, merge_id=self._job.id
-        )
+            choices.method, choices.clean, message=choices.message, commit_message=commit_message,
+            merge_id=self._job.id, subject=shown.subject, task=shown.task,
+        )  # fmt: skip
         if plan.will_commit_uncommitted_files(options):
-            self._save_uncommitted_tree_hash(plan)
-        return plan, options
-
-    def _save_uncommitted_tree_hash(self, plan: MergePlan) -> None:
-        tree = uncommitted.write_tree(plan.source.path, plan.uncommitted_files)
-        if uncommitted.fingerprint_files(plan.source.path, plan.uncommitted_files) == self._shown.uncommitted:
-            self._store_leftovers_tree(tree)
+            tree = uncommitted.write_tree(plan.source.path, plan.uncommitted_files)
+            if uncommitted.fingerprint_files(plan.source.path, plan.uncommitted_files) == shown.uncommitted:
+                self.leftovers = tree
+        return landing.MergeTask(plan, options, shown.commit_count + bool(own_commit))
 
     def _find_commit_from_earlier_attempt(self) -> str:
         """Return the commit in which an earlier attempt at this merge saved the agent's uncommitted files.
@@ -113,7 +122,7 @@ class MergeAttempt:
             uncommitted.reset_index(folder, head, names)  # that attempt may have been killed before it did
         return head
 
-    def _finish_interrupted_merge(self) -> MergeResult | None:
+    def finish_interrupted_merge(self) -> MergeResult | None:
         """If an earlier attempt made this merge before the engine restarted, finish its clean-up.
 
         Return that merge's result, or None if the merge has not been made yet.

@@ -8,7 +8,8 @@ from dataclasses import replace
 from itertools import product
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.errors import SotError
+from sot_tui.base.task_text import make_commit_subject
 from sot_tui.engine.command_types.merges import (
     MergeDigest,
     MergePreview,
@@ -18,22 +19,21 @@ from sot_tui.engine.command_types.merges import (
     UncommittedFile,
     UserConfirmedMergePlan,
 )
-from sot_tui.work import changes, gh, git
-from sot_tui.work.merge import cleanup, dry_run, messages, plan as plans, undo, wording
+from sot_tui.work import gh, git
+from sot_tui.work.checks.inputs import find_unapproved_command
+from sot_tui.work.merge import cleanup, messages, order, passed_trees, plan as plans, undo, wording
 from sot_tui.work.merge.wording import FactRole
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.review.store import ReviewStore
-from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
     from sot_tui.work.merge.plan import MergePlan
 
 _PLANNING_THREADS = 4
-_TRIAL_IDENTITY = ("-c", "user.name=sot-tui", "-c", "user.email=sot-tui@localhost")
 
 
 class AgentToMerge(NamedTuple):
@@ -43,7 +43,8 @@ class AgentToMerge(NamedTuple):
     name: str
     folder: str
     topics: tuple[str, ...] = ()
-    """Its task and its title, for the commit message."""
+    """Its titles and the first line of its task, for a commit's subject."""
+    task: str = ""
 
 
 def preview_merges(
@@ -75,116 +76,55 @@ def preview_merges(
                 unplanned.append(MergePreview(*agent[:3], error=f"It works on the same branch as {twins[0].name}"))
             else:
                 planned[agent] = plan
-        planned = planned if request.into else _order_stacked_branches(planned)
+        given = list(planned)
+        planned = {given[position]: plan for position, plan in order.order_plans(list(planned.values())).items()}
         previews = pool.map(_build_merge_preview, planned, planned.values())
-        return [*_add_conflict_warnings(previews, planned), *unplanned]
+        if len(agents) == 1:
+            return [*previews, *unplanned]
+        return [*_add_forecasts(list(previews), list(planned.values())), *unplanned]
 
 
-def _order_stacked_branches(planned: dict[AgentToMerge, MergePlan]) -> dict[AgentToMerge, MergePlan]:
-    """Order merge plans so that a branch that is based on another listed branch comes after that base.
+def _add_forecasts(previews: list[MergePreview], ordered: list[MergePlan]) -> list[MergePreview]:
+    """Say what becomes of each task: once without the agents' uncommitted files, and once with them."""
+    names = {item.agent: item.name for item in previews}
+    plans_by_key = {item.agent: plan for item, plan in zip(previews, ordered, strict=True)}
+    plain = committed = order.forecast_landing(plans_by_key, commits_first=False)
+    if any(plan.uncommitted_files for plan in ordered):
+        committed = order.forecast_landing(plans_by_key, commits_first=True)
 
-    The dependent branch is also retargeted, to merge into the same branch as its base.
-    """
-    owners = {(plan.common, plan.source.branch): agent for agent, plan in planned.items()}
-    ordered: dict[AgentToMerge, MergePlan] = {}
+    def add_forecast(preview: MergePreview, plan: MergePlan) -> MergePreview:
+        if order.is_left_behind(plan, ordered):
+            return MergePreview(preview.agent, preview.name, preview.folder, error=order.describe_missing_base(plan))
+        one, other = plain[preview.agent], committed[preview.agent]
+        warnings = [
+            f"It{item.explain_why_it_stays(names)}" * (item.stays and not item.problem) for item in (one, other)
+        ]
+        return replace(
+            preview, forecast=one, forecast_if_committed=other, warning=warnings[0], warning_if_committed=warnings[1]
+        )
 
-    def add_after_base_branch(agent: AgentToMerge, descendants: frozenset[AgentToMerge]) -> MergePlan:
-        if agent not in ordered:
-            plan = planned[agent]
-            if (owner := owners.get((plan.common, plan.target))) and owner not in {agent, *descendants}:
-                base = add_after_base_branch(owner, descendants | {agent})
-                plan = plan._replace(
-                    target=base.target, target_folder=base.target_folder, target_blocker=base.target_blocker
-                )
-            ordered[agent] = plan
-        return ordered[agent]
-
-    for agent in planned:
-        add_after_base_branch(agent, frozenset())
-    return ordered
+    return list(map(add_forecast, previews, ordered))
 
 
-def _add_conflict_warnings(
-    previews: Iterable[MergePreview], planned: dict[AgentToMerge, MergePlan]
-) -> list[MergePreview]:
-    """Add a warning to each preview whose branch would conflict with an earlier merge in the list.
-
-    Conflicts are predicted twice: without the agents' uncommitted files, and as if those were committed.
-    """
-    if len(planned) < 2:
-        return list(previews)
-    warnings = if_committed = _predict_conflicts_in_queue(planned, commits_first=False)
-    if any(plan.uncommitted_files for plan in planned.values()):
-        if_committed = _predict_conflicts_in_queue(planned, commits_first=True)
-    return [
-        replace(item, warning=warnings.get(item.agent, ""), warning_if_committed=if_committed.get(item.agent, ""))
-        for item in previews
-    ]
-
-
-def _predict_conflicts_in_queue(planned: dict[AgentToMerge, MergePlan], *, commits_first: bool) -> dict[str, str]:
-    """Simulate merging the branches in order, without changing any ref.
-
-    Return a warning for each branch that conflicts, or that could not be tested against all the earlier branches.
-    """
-    tips: dict[tuple[str, str], str] = {}
-    changed_by: dict[tuple[str, str], str] = {}
-    untried: dict[tuple[str, str], str] = {}
-    warnings: dict[str, str] = {}
-    for agent, plan in planned.items():
-        commits = commits_first and bool(plan.uncommitted_files)
-        will_run = not plan.working_agent if commits else plan.commit_subjects and plan.result.tree
-        if not will_run:
-            continue
-        target = (plan.common, plan.target)
-        try:
-            head = _make_trial_commit(plan) if commits else plan.source.head
-            onto = tips.get(target, plan.commits.start)
-            earlier = filter(None, (*plan.commits.earlier_tips, plan.commits.stacked_on))
-            result = dry_run.compute_trial_merge(plan.checkout, onto, head, list(earlier))
-            if not result.tree:
-                names = (changed_by.get((plan.common, path), "the others") for path in result.conflicts)
-                culprits = join_names_with_limit(list(dict.fromkeys(names)), 3) or "the others"
-                cause = f"after {culprits}" if target in tips else f"with {plan.target}"
-                warnings[agent.key] = f"Will conflict {cause}: {join_names_with_limit(result.conflicts, 3)}"
-                continue
-            commit = ("commit-tree", "-m", "Trial merge", "-p", onto, "-p", head, result.tree)
-            tips[target] = git.read_output(plan.checkout, *_TRIAL_IDENTITY, *commit)
-            paths = [change.name for change in plan.changes] + list(plan.uncommitted_files if commits else ())
-            changed_by |= {(plan.common, path): agent.name for path in paths}
-        except SotError as error:
-            untried.setdefault(target, f"Conflicts are not known, because {agent.name} was not tried: {error.message}")
-        if target in untried:
-            warnings[agent.key] = untried[target]
-    return warnings
-
-
-def _make_trial_commit(plan: MergePlan) -> str:
-    """Return a new commit of a worktree's files, without moving any branch. Raises SotError if a file is unreadable."""
-    snapshot = changes.read_git_snapshot(plan.source.path, store=f"{plan.common}/objects")
-    if not snapshot.tree or snapshot.omitted:
-        raise UnreadableError("some of its uncommitted files are too large or cannot be read")
-    commit = ("commit-tree", "-m", "Trial commit", "-p", plan.source.head, snapshot.tree)
-    return git.read_output(plan.checkout, *_TRIAL_IDENTITY, *commit)
-
-
-def build_merge_confirmation_details(plan: MergePlan, agent: str, name: str) -> UserConfirmedMergePlan:
+def _build_confirmation_details(plan: MergePlan, agent: AgentToMerge) -> UserConfirmedMergePlan:
     """Extract the merge details that the user confirms, such as branch and target.
 
     The merge runs only if they still hold.
     """
     source, settings = plan.source, plan.settings
     return UserConfirmedMergePlan(
-        agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
+        agent.key, agent.name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
         commit_count=len(plan.commit_subjects), check=settings.check, setup=settings.setup,
         uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
         rows=tuple(occupant.row for occupant in plan.rows), ignored=plan.consent.ignored,
         files=plan.uncommitted_files if plan.is_main_checkout else None,
+        subject=make_commit_subject(*agent.topics), task=agent.task,
     )  # fmt: skip
 
 
 def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
-    commit_message = messages.suggest_commit_message(plan, agent.topics) if plan.uncommitted_files else ""
+    shown = _build_confirmation_details(plan, agent)
+    commit_message = messages.suggest_commit_subject(plan, shown.subject) if plan.uncommitted_files else ""
     all_options = (
         plans.MergeOptions(method, clean, commit_message=message)
         for method, clean, message in product(
@@ -194,7 +134,7 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
     try:
         return MergePreview(
             *agent[:3],
-            shown=build_merge_confirmation_details(plan, agent.key, agent.name),
+            shown=shown,
             descriptions=tuple(_build_merge_description(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,
@@ -207,6 +147,8 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
             if plan.keep_reason_if_committed
             else plan.consent.ignored,
             files=_list_files_to_choose_from(plan),
+            check_secs=passed_trees.read_duration(plan),
+            are_commands_approved=not find_unapproved_command(plan.common, plan.settings),
         )
     except SotError as error:
         return MergePreview(*agent[:3], error=error.message)

@@ -1,8 +1,8 @@
-"""The merge queue: runs confirmed merges one at a time in each repository, and publishes their progress.
+"""The merge queue: lands the merges that were confirmed together in one step, and publishes their progress.
 
-A merge is stored before the command that queues it returns. After a restart every unfinished merge runs again, and
-looks up its id in the repository's list of merges to see whether it was already made. A failed merge never stops later
-ones. This module sends nothing to agents.
+A repository has one landing at a time. A merge is stored before the command that queues it returns. After a restart
+every unfinished merge runs again, and looks up its id in the repository's list of merges to see whether it was already
+made. This module sends nothing to agents.
 """
 
 from __future__ import annotations
@@ -113,7 +113,7 @@ class MergeQueue:
         await self._save_jobs()
 
     async def mark_merge_undone(self, commit: str, message: str) -> None:
-        """Mark the merge that created `commit` as undone.
+        """Mark the merges that landed as `commit` as undone.
 
         Later merges into the same branch that failed are labelled "Try again", since the undone merge may have been the
         cause.
@@ -174,58 +174,80 @@ class MergeQueue:
         try:
             while True:
                 self._has_work.clear()
-                for job_id in [key for key in submitted if key not in runner]:
-                    submitted.pop(job_id).result()  # a queue that cannot be saved fails the service
-                for job in self._jobs.values():
-                    if job.progress.is_pending and job.id not in runner:
-                        submitted[job.id] = runner.submit(job.id, partial(self._merge, job.id), job.progress.repository)
-                        submitted[job.id].add_done_callback(lambda _: self._has_work.set())
+                for key in [key for key in submitted if key not in runner]:
+                    submitted.pop(key).result()  # a queue that cannot be saved fails the service
+                for merge in (job.progress for job in self._jobs.values()):
+                    if merge.is_pending and (key := f"{merge.batch} {merge.repository}") not in runner:
+                        submitted[key] = runner.submit(key, partial(self._land, merge), merge.repository)
+                        submitted[key].add_done_callback(lambda _: self._has_work.set())
                 mark_healthy()
                 await self._has_work.wait()
         finally:
             await cancel_and_wait(*submitted.values())
 
-    async def _merge(self, job_id: str) -> None:
-        if (job := self._jobs.get(job_id)) and job.progress.is_pending:  # it may have been cancelled while it waited
-            self._set_job_state(job.id, MergeState.RUNNING, "Starting")
+    async def _land(self, first: MergeQueueEntry) -> None:
+        def list_pending() -> list[str]:
+            merges = (job.progress for job in self._jobs.values() if job.progress.is_pending)
+            return [merge.id for merge in merges if (merge.batch, merge.repository) == (first.batch, first.repository)]
+
+        while ids := list_pending():  # if one is cancelled, the others start again without it
+            self._set_state_of_jobs(ids, MergeState.RUNNING, "Starting")
             try:
                 try:
-                    result = await self._run_job_in_worker(job.id)
-                except WorkerDiedError:  # a second worker finds out whether the first one landed the merge
-                    result = await self._run_job_in_worker(job.id)
+                    results = await self._run_jobs_in_worker(ids)
+                except WorkerDiedError:  # a second worker finds out whether the first one landed the merges
+                    results = await self._run_jobs_in_worker(ids)
             except SotError as error:
-                result = MergeResult(ok=False, message=error.message)
-            await self._record_merge_result(self._jobs[job.id], result)
+                results = (MergeResult(ok=False, message=error.message),) * len(ids)
+            jobs = [self._jobs[key] for key in ids]
+            is_cancelled = any(job.cancel_requested for job in jobs)
+            for job, result in zip(jobs, results, strict=True):
+                if result.ok or job.cancel_requested or not is_cancelled:
+                    self._record_merge_result(job, result, is_alone=len(jobs) == 1)
+            self._publish_progress()
+            await self._save_jobs()
+            for job in (job for job, result in zip(jobs, results, strict=True) if result.ok):
+                await self._mark_turn_seen(job)
         pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
         self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
 
-    async def _run_job_in_worker(self, job_id: str) -> MergeResult:
+    async def _run_jobs_in_worker(self, ids: Sequence[str]) -> tuple[MergeResult, ...]:
         async def show_progress(report: Mapping[str, Any]) -> None:
-            if report["output"] is not None:
-                self._update_job(job_id, output=tuple(report["output"]))
-            if report["step"] != self._jobs[job_id].progress.text:
-                self._set_job_state(job_id, MergeState.RUNNING, report["step"])
-            if self._jobs[job_id].cancel_requested:
+            for key in ids if report["output"] is not None else ():
+                self._update_job(key, output=tuple(report["output"]))
+            if report["step"] != self._jobs[ids[0]].progress.text:
+                self._set_state_of_jobs(ids, MergeState.RUNNING, report["step"])
+            if any(self._jobs[key].cancel_requested for key in ids):
                 raise RefusedError(CANCELLED)
 
-        async def save_uncommitted_tree_hash(tree: str) -> None:
-            self._update_job(job_id, leftovers_tree=tree)
+        async def save_leftovers(trees: Mapping[str, str]) -> None:
+            for key, tree in trees.items():
+                self._update_job(key, leftovers_tree=tree)
             await self._save_jobs()
 
-        job = self._jobs[job_id]
-        self._update_job(job_id, has_started=True)
+        jobs = [self._jobs[key] for key in ids]
+        for key in ids:
+            self._update_job(key, has_started=True)
         await self._save_jobs()
-        environ = self._environments.get(job.progress.batch) or await self.workers.read_environment(0)
-        task = {"task": "merge", "job": job, "whole_result": True}
+        environ = self._environments.get(jobs[0].progress.batch) or await self.workers.read_environment(0)
+        task = {"task": "land", "jobs": [job._replace(output=()) for job in jobs]}
         return await self.workers.run(
-            MergeResult, environ, task, progress=show_progress, leftovers=save_uncommitted_tree_hash
+            tuple[MergeResult, ...], environ, task, progress=show_progress, leftovers=save_leftovers
         )
 
-    async def _record_merge_result(self, job: MergeJob, result: MergeResult) -> None:
+    def _record_merge_result(self, job: MergeJob, result: MergeResult, *, is_alone: bool) -> None:
         ok, message, commit = result.ok, result.message, result.commit
         state = MergeState.MERGED if ok else MergeState.CANCELLED if job.cancel_requested else MergeState.FAILED
         fix_prompt = result.fix_prompt if state is MergeState.FAILED else ""
-        progress = job.progress._replace(has_fix_prompt=bool(fix_prompt), commit=commit)
+        text, now = CANCELLED if state is MergeState.CANCELLED else message, self._core.home.clock.now()
+        progress = job.progress._replace(
+            state=state,
+            text=text,
+            since=now,
+            has_fix_prompt=bool(fix_prompt),
+            commit=commit,
+            is_held=bool(result.follows),
+        )
         summary = message if ok else f"{progress.branch} was not merged into {progress.target}: {message}"
         moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
         line = f"asked by {job.asked_by}, in {progress.repository}: {summary}{moved}"
@@ -236,11 +258,8 @@ class MergeQueue:
             fix_prompt=fix_prompt,
             failure=result.failure,
             ran_without_files=result.ran_without_files,
+            output=job.output if is_alone else result.output,  # a landing's output is about many tasks
         )
-        self._set_job_state(job.id, state, CANCELLED if state is MergeState.CANCELLED else message)
-        await self._save_jobs()
-        if ok:
-            await self._mark_turn_seen(job)
 
     async def _mark_turn_seen(self, job: MergeJob) -> None:
         """After a merge, mark the agent's last turn as seen by the user, unless it ended after the merge was queued."""
@@ -263,8 +282,12 @@ class MergeQueue:
         self._jobs[job_id] = self._jobs[job_id]._replace(**fields)
 
     def _set_job_state(self, job_id: str, state: MergeState, text: str) -> None:
-        progress = self._jobs[job_id].progress
-        self._update_job(job_id, progress=progress._replace(state=state, text=text, since=self._core.home.clock.now()))
+        self._set_state_of_jobs([job_id], state, text)
+
+    def _set_state_of_jobs(self, ids: Iterable[str], state: MergeState, text: str) -> None:
+        for key in ids:
+            progress = self._jobs[key].progress._replace(state=state, text=text, since=self._core.home.clock.now())
+            self._update_job(key, progress=progress)
         self._publish_progress()
 
     def _publish_progress(self) -> None:

@@ -1,4 +1,4 @@
-"""The merge worker: a process that runs one plan, merge, undo or discard for the engine, and exits.
+"""The merge worker: a process that runs one plan, landing, undo or discard for the engine, and exits.
 
 Its standard input is a socket to the engine (`engine/jobs/`). If the engine goes away, a merge that is already
 updating its target branch is completed. At any earlier stage the merge stops, and so does the project's check command.
@@ -8,7 +8,7 @@ Either way, the next engine runs the merge again.
 from __future__ import annotations
 
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.json_values import decode_value
 from sot_tui.comm.home import CommHome
@@ -19,6 +19,9 @@ from sot_tui.engine.merges.store import MergeJob
 from sot_tui.work import discard_worktree
 from sot_tui.work.merge.context import MergeContext
 from sot_tui.work.remove_worktree import RemovalConsent
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
 
 
 def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
@@ -34,7 +37,8 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
     match task["task"]:
         case "plan":
             agents = [
-                previews.AgentToMerge(key, name, folder, tuple(topics)) for key, name, folder, *topics in task["agents"]
+                previews.AgentToMerge(key, name, folder, tuple(topics), task.get("tasks", {}).get(key, ""))
+                for key, name, folder, *topics in task["agents"]
             ]
             request = PreviewMerges((), task["into"], task.get("delete_ignored", False), task.get("files"))
             return previews.preview_merges(home, agents, engine.list_agents_with_folders(), request)
@@ -46,15 +50,24 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
             )
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
-    job, reporter = decode_value(MergeJob, task["job"], lenient=True), ProgressReporter(engine)
+    # A released engine that is still running sends one job, and takes one tree and one result.
+    is_single, reporter = "job" in task, ProgressReporter(engine)
+    jobs = decode_value(tuple[MergeJob, ...], [task["job"]] if is_single else task["jobs"], lenient=True)
+
+    def store_leftovers(trees: Mapping[str, str]) -> None:
+        engine.call_engine_function("leftovers", trees[jobs[0].id] if is_single else trees)
+
     context = context._replace(
         on_output=reporter.add_output,
         on_stage=reporter.set_stage,
         is_cancelled=reporter.is_cancelled,
-        requester=job.asked_by,
+        requester=jobs[0].asked_by,
     )
-    result = execution.MergeAttempt(context, job, partial(engine.call_engine_function, "leftovers")).run()
+    results = execution.land_jobs(context, jobs, store_leftovers)
     reporter.send_progress_to_engine()
+    if not is_single:
+        return results
+    (result,) = results
     if task.get("whole_result"):
         return result
     # An engine that still runs release 0.2 takes exactly these keys.

@@ -5,11 +5,11 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, conversations
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import PROMPT, TranscriptEntry
 from sot_tui.agents.transcripts.reading.excerpt import ConversationExcerpt, read_excerpt
 from sot_tui.base import paths
+from sot_tui.history.agent_task import find_transcript
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -28,8 +28,8 @@ def read_agent_conversation(
     core: EngineCore, agent: AgentView, kinds: Collection[str], max_chars: int
 ) -> ConversationExcerpt:
     """Return the excerpt, which is empty if the agent has no log that we can read. Blocks, and raises OSError."""
-    kind, path, conversation = _find_transcript(core, agent)
-    if not (path and logs.has_transcript_reader(kind)):
+    kind, path, conversation = find_transcript(core.home, core.environ, agent)
+    if not path:
         return ConversationExcerpt()
     try:
         excerpt = read_excerpt(logs.open_transcript(kind, path, conversation), kinds, max_chars)
@@ -45,8 +45,8 @@ def read_agent_conversation(
 
 def read_prompts_since(core: EngineCore, agent: AgentView, since: float) -> list[str] | None:
     """Return the prompts logged in or after that second, or None if no log is known. Blocks, and raises OSError."""
-    kind, path, conversation = _find_transcript(core, agent)
-    if not (path and logs.has_transcript_reader(kind)):
+    kind, path, conversation = find_transcript(core.home, core.environ, agent)
+    if not path:
         return None
     log, position = logs.open_transcript(kind, path, conversation), None
     prompts: list[str] = []
@@ -56,18 +56,3 @@ def read_prompts_since(core: EngineCore, agent: AgentView, since: float) -> list
         if not page.has_more or any(entry.at < int(since) for entry in page.entries):
             return prompts
         position = page.start
-
-
-def _find_transcript(core: EngineCore, agent: AgentView) -> tuple[str, str, str]:
-    session, row = agent.session, agent.row
-    if session and session.transcript:
-        return session.agent, session.transcript, session.id
-    if row is None or not row.is_agent:
-        return "", "", ""
-    table, row_folder = catalog.get_agent_definition(row.agent), paths.row_folder(core.environ, row.id)
-    conversation = conversations.read_conversation_id(core.home, row_folder, row.agent)
-    if not (conversation and table.conversation):
-        return "", "", ""
-    folder = conversations.read_stored_agent_config_folder(core.home, row_folder, row.agent)
-    files = conversations.find_transcript_files(table, folder or table.config_folder(core.environ), conversation)
-    return row.agent, "".join(files[:1]), conversation

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.evidence import SETTLE_SECS
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -35,7 +36,18 @@ def get_check_to_show(agent: AgentView, now: float) -> WorkCheck | None:
     """Like `get_current_check`, but a check that is still to come is returned too, with its tries."""
     if agent.check is None or get_current_check(agent, now):
         return agent.check
-    return agent.check._replace(state=CheckState.AFTER_TURN, summary="", commit="", changed_tests=())
+    return agent.check._replace(state=CheckState.AFTER_TURN, summary="", commit="", changed_tests=(), conflicts=None)
+
+
+def list_passed_agents(fleet: Fleet, repository: str, now: float) -> list[AgentView]:
+    """List the agents whose branch passed its check in the repository with that git folder, in merge order."""
+    checks = {agent: get_current_check(agent, now) for agent in get_roster(fleet).listed}
+    passed = {
+        agent: check.merge_order
+        for agent, check in checks.items()
+        if check and check.state is CheckState.PASSED and check.base and check.repository == repository
+    }
+    return sorted(passed, key=passed.__getitem__)
 
 
 def has_local_work(agent: AgentView) -> bool:

@@ -41,6 +41,7 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "at": format_timestamp(check.at) if check.at else None,
         "commit": check.commit or None,
         "changed_tests": list(check.changed_tests),
+        "conflicts": None if check.conflicts is None else list(check.conflicts),
         "attempt": check.attempt,
         "tries": max(1, check.tries),
         "will_retry": check.will_retry,

@@ -13,7 +13,9 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 
 IN_TURN, AFTER, MERGED, AT, RESET = "turn", "after", "merged", "at", "reset"
-KINDS = ("", IN_TURN, AFTER, MERGED, AT, RESET)
+NEXT_TURN = "next"
+"""Like `AFTER`, but only for a turn that ends after the wait began."""
+KINDS = ("", IN_TURN, AFTER, MERGED, AT, RESET, NEXT_TURN)
 EXAMPLES = "now, in turn, after @NAME, after @NAME is merged, at 02:00, or when the limit resets"
 
 _WORDS = {"": "now", IN_TURN: "in turn", RESET: "when the limit resets"}
@@ -93,6 +95,6 @@ def format_condition(condition: StartCondition, now: float) -> str:
     if condition.kind == AT:
         is_near = abs(condition.at - now) < DAY_SECS
         return time.strftime("at %H:%M" if is_near else "at %Y-%m-%d %H:%M", time.localtime(condition.at))
-    if condition.kind in {AFTER, MERGED}:
+    if condition.kind in {AFTER, MERGED, NEXT_TURN}:
         return f"after {condition.name}" + " is merged" * (condition.kind == MERGED)
     return _WORDS.get(condition.kind, "on a condition that this version does not know")

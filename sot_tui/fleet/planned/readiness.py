@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_current_check, has_local_work
-from sot_tui.fleet.planned.conditions import AFTER, ConditionVerdict
+from sot_tui.fleet.planned.conditions import AFTER, NEXT_TURN, ConditionVerdict
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
@@ -103,6 +103,12 @@ def judge_predecessor(fleet: Fleet, condition: StartCondition, agent: AgentView,
     stop = _STOPS.get(state, "")
     if not stop and agent.queue.due_prompts:
         stop = "has prompts that are not sent"
+    elif check and condition.kind == NEXT_TURN:
+        if check.finished_at < int(condition.at) or any(item.when.kind == NEXT_TURN for item in agent.queue.prompts):
+            return ConditionVerdict()
+        if check.conflicts == () and check.state in {CheckState.PASSED, CheckState.NOT_RUN}:  # it may have no check
+            return ConditionVerdict(is_met=True)
+        stop = "still has a conflict" if check.conflicts else _CHECK_STOPS.get(check.state, "")
     elif check and check.state is CheckState.PASSED and condition.kind == AFTER:
         return ConditionVerdict(is_met=True, repository=check.repository, base=check.branch, stack_on=check.commit)
     elif check and (condition.kind == AFTER or check.state is not CheckState.NOT_RUN):

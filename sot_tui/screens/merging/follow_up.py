@@ -8,16 +8,20 @@ from sot_tui.engine.client import (
     CommandOutcome,
     DismissFinishedMerge,
     PlanMergeUndo,
+    ReadMergeOutput,
+    SendBackTasks,
+    TaskToSendBack,
     UndoMerge,
     format_command_failure,
 )
-from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_to_agent
 
 if TYPE_CHECKING:
+    from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
 
@@ -50,6 +54,38 @@ async def send_fix_prompt(
     if from_merge:
         message += f". Press {key_label_for('merge')} again when it has finished"
     return CommandOutcome(good=True, sentence=message)
+
+
+def list_tasks_to_send_back(machine: WindowState, failed: MergeQueueEntry) -> list[MergeQueueEntry]:
+    """List the tasks that stayed behind with a failed one, if they can all be prompted. It is among them."""
+    staying = [
+        merge
+        for merge in machine.fleet.merges.values()
+        if merge.batch == failed.batch and merge.state is MergeState.FAILED and (merge.has_fix_prompt or merge.is_held)
+        if (line := machine.find_agent_list_entry(merge.agent)) and line.agent.accepts_prompts
+    ]
+    return staying if failed in staying and any(merge.has_fix_prompt for merge in staying) else []
+
+
+async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: MergeQueueEntry) -> CommandOutcome | None:
+    """Send a failed merge back to its agent, and after confirmation all that stayed with it. None if declined."""
+    staying = list_tasks_to_send_back(machine, failed)
+    outputs = {merge: await machine.client.run_command(ReadMergeOutput(merge.id)) for merge in staying or [failed]}
+    if fault := next((output.fault for output in outputs.values() if output.fault), ""):
+        return CommandOutcome.failure(fault)
+    if not staying or outputs[failed].is_conflict is None:
+        return await send_fix_prompt(machine, failed.agent, outputs[failed].fix_prompt, failed.id)
+    facts = (
+        *((str(number), f"{merge.name}: {merge.text}") for number, merge in enumerate(staying, 1)),
+        ("", "Those that change the same files go one after the other, each on top of the last. They return checked."),
+    )
+    question = machine.prefix_title_with_machine(f"Send {len(staying)} tasks back to their agents?")
+    if staying[1:] and not await screen.push_screen_and_await_result(
+        ConfirmDialog(machine, question, facts, "Send back", focus_confirm=True)
+    ):
+        return None
+    tasks = (TaskToSendBack(merge.agent, item.fix_prompt, bool(item.is_conflict)) for merge, item in outputs.items())
+    return await machine.client.run_command(SendBackTasks(staying[0].id, tuple(tasks)))
 
 
 async def confirm_and_undo_last_merge(

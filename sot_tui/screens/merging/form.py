@@ -81,6 +81,8 @@ class MergeForm(Vertical):
     def show_applicable_fields(self, width: int) -> int:
         """Show only the fields that are relevant to the planned merges, and return their total height in lines."""
         proposal = self._proposal
+        if proposal.is_summary:
+            return 0
         is_local = proposal.method != PULL_REQUEST
         methods = self._list_available_merge_methods()
         self._method.add_options(methods)

@@ -24,7 +24,8 @@ from sot_tui.engine.client import (
     QueueMerges,
     ReadMergeOutput,
 )
-from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.checks.current import list_passed_agents
+from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
@@ -53,7 +54,7 @@ _FRAME_ROWS, _GAP_ROWS, _GAPS_FROM = 6, 5, 30
 _PLANNING = "Trying the merge …"
 _UPDATING = "Updating the plan …"
 _CHANGES_PLAN = frozenset(
-    {"confirm", "reply", "method", "reload", "target", "commit", "undo", "set_up_project", "details"}
+    {"confirm", "reply", "method", "reload", "target", "commit", "undo", "set_up_project", "details", "mark"}
 )
 
 
@@ -164,6 +165,8 @@ class MergeDialog(YesNoDialog[bool]):
             self._output = MergeOutputTail()  # a failed check's output must not hide a new plan
         is_first_plan = not self._proposal.method
         self._proposal.set_merge_previews(result.previews)
+        lines = filter(None, (self.window_state.find_agent_list_entry(item.agent) for item in result.previews))
+        self._proposal.names = {line.agent.id: line.name for line in lines}
         if is_first_plan and self._proposal.method == PULL_REQUEST:
             if not self._prefers_local and self.is_active:
                 self._switch_to_pull_request()
@@ -192,6 +195,22 @@ class MergeDialog(YesNoDialog[bool]):
     def action_details(self) -> None:
         self._proposal.shows_details = not self._proposal.shows_details
         self._handle_choice_changed()
+
+    def _list_others_that_passed(self) -> list[str]:
+        fleet, first = self.window_state.fleet, self.window_state.find_agent_list_entry(self._agents[0])
+        repository = first.agent.check.repository if first and first.agent.check else ""
+        return [
+            agent.id
+            for agent in list_passed_agents(fleet, repository, self.window_state.now())
+            if agent.id not in self._agents
+            and not ((merge := find_unresolved_merge(fleet.merges, agent.id)) and merge.is_pending)
+        ]
+
+    def action_mark(self) -> None:
+        """Add all other work in the project that has passed its check."""
+        self._agents, self._follows_merge = (*self._agents, *self._list_others_that_passed()), False
+        self._proposal.method = ""  # so that the defaults are chosen for all of them
+        self.action_reload()
 
     def action_target(self) -> None:
         def replan_for_chosen_branch(branch: str | None) -> None:
@@ -250,6 +269,7 @@ class MergeDialog(YesNoDialog[bool]):
             )
         is_possible, reason = {
             "reload": (True, ""),
+            "mark": (bool(self._list_others_that_passed()), "No other work in this project has passed its check"),
             "details": (bool(proposal.planned_merges) and not proposal.is_in_place, "There are no more details"),
             "method": (proposal.has_commits and not proposal.is_in_place, "There is nothing to merge"),
             "commit": (
@@ -316,7 +336,8 @@ class MergeDialog(YesNoDialog[bool]):
         """Name the marked agents that are not in this plan, below its scrolling part. Return the number of lines."""
         can_confirm = self._proposal.build_merge_requests() and not self._proposal.reason_no_merge_can_start
         will_continue = bool(self._busy_text or can_confirm) and self._proposal.method != PULL_REQUEST
-        text = self._other_marked.render(width, will_continue=will_continue)
+        passed = 0 if self._running_batch else len(self._list_others_that_passed())
+        text = self._other_marked.render(width, will_continue=will_continue, passed=passed)
         self.set_widget_text("merge-others", text)
         self.get_cached_child("merge-others", show.SanitizedTextWidget).display = bool(text)
         return len(text.split()) if text else 0
@@ -351,6 +372,8 @@ class MergeDialog(YesNoDialog[bool]):
         verb = "Commit" if proposal.is_in_place else VERBS.get(proposal.method, "")
         if request == "fix" or self._output.is_project_at_fault:
             verb = "Retry"  # it never skips a failed check
+        if not proposal.is_for_single_agent and all(item.stays for item in proposal.forecasts.values()):
+            verb = "Go on"  # to where they are sent back
         labels = {
             "confirm": verb if proposal.has_commits else "Clean up",
             "reply": f"Ask it to {request}",

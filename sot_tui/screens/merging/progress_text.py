@@ -73,9 +73,8 @@ def format_merge_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None
     current = [merge for merge in merges if merge.batch in batches]
     failed = sum(merge.state is MergeState.FAILED for merge in current)
     if pending := [merge for merge in current if merge.is_pending]:
-        position = f" ({len(current) - len(pending) + 1} of {len(current)})" if current[1:] else ""
         parts = (
-            f"Merging {pending[0].name}{position}",
+            f"Merging {f'{len(pending)} tasks' if pending[1:] else pending[0].name}",
             f"{failed} not merged" * bool(failed),
             f"{key_label_for('merge_queue')} shows the queue",
         )

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 
+from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
 from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -49,6 +50,8 @@ class MergeProposal:
     files: tuple[str, ...] | None = None
     """The main checkout's files that the user has ticked; None until they change the choice."""
     shows_details: bool = False
+    names: dict[str, str] = field(default_factory=dict)
+    """What the list calls each agent."""
 
     def set_merge_previews(self, previews: tuple[MergePreview, ...]) -> None:
         """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
@@ -144,15 +147,27 @@ class MergeProposal:
             return f"Pull request from {merges[0].shown.branch} into {self.target_branches_text}"
         if self.is_for_single_agent:
             return merges[0].description.title
-        count, total = sum(merge.description.has_commits for merge in merges), len(self.previews)
-        if not count:
-            return f"The {total} branches have no commits to merge into {self.target_branches_text}"
-        branches = f"{total} branches" if count == total else f"{count} of {total} branches"
         preposition = "onto" if self.method == REBASE else "into"
-        return (
-            f"{VERBS[self.method]} {branches} {preposition} {self.target_branches_text}"
-            + ", one after the other" * (count > 1)
-        )
+        return f"{VERBS[self.method]} {len(self.previews)} tasks {preposition} {self.target_branches_text}?"
+
+    @property
+    def is_summary(self) -> bool:
+        """Whether several tasks are shown in a few lines, without the form."""
+        return len(self.previews) > 1 and not self.shows_details
+
+    @property
+    def forecasts(self) -> dict[str, LandingForecast]:
+        """What becomes of each of several tasks, with the options that are chosen now."""
+        forecasts = {preview.agent: LandingForecast(problem=preview.error) for preview in self.previews}
+        for preview, _, description in self.planned_merges:
+            forecast = preview.forecast_if_committed if self.commits_leftovers else preview.forecast
+            if forecast is None:
+                warning = preview.warning_if_committed if self.commits_leftovers else preview.warning
+                forecast = LandingForecast(problem=description.blocker or warning, has_changes=description.has_commits)
+            elif not (forecast.stays or description.has_conflicts):  # some problems depend on the method
+                forecast = forecast._replace(problem=description.blocker)
+            forecasts[preview.agent] = forecast
+        return forecasts
 
     @property
     def reason_no_merge_can_start(self) -> str:
@@ -193,6 +208,8 @@ class MergeProposal:
     def _labelled_setup_and_check_commands(self) -> list[tuple[str, str]]:
         facts: list[tuple[str, str]] = []
         for merge in self.planned_merges:
+            if self.is_summary and merge.preview.are_commands_approved:
+                continue
             commands = merge.description.get_digest().commands
             facts += [fact for position, fact in enumerate(merge.description.facts) if position in commands]
         return list(dict.fromkeys(facts))
@@ -212,7 +229,7 @@ class MergeProposal:
         return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
 
     def render_outcome(self, width: int) -> Content:
-        """Render the sentences that lead the dialog. Several merges have an overview in the plan instead."""
+        """Render the sentences that lead the dialog. Several merges have a summary in the plan instead."""
         merges = self.planned_merges if self.is_for_single_agent and self.method != PULL_REQUEST else []
         return self._render_outcome_of(merges[0], width) if merges else Content("")
 
@@ -223,8 +240,7 @@ class MergeProposal:
     def render_plan(self, width: int) -> Content:
         """Render the merge plan for the dialog.
 
-        For several agents, it shows the set-up and check commands, a summary line for each agent, then each one's
-        details.
+        For several agents, it shows the commands that the user has not approved, a summary, and on request the details.
         """
 
         def render_labelled_details(facts: list[tuple[str, str]]) -> list[Content]:
@@ -235,10 +251,8 @@ class MergeProposal:
                 "The next step shows what will be pushed, and lets you edit the text.", "$second"
             )
         merges, commands = self.planned_merges, self._labelled_setup_and_check_commands
-        lines = render_labelled_details(commands) + (
-            [] if self.is_for_single_agent else self._render_multi_agent_overview(width)
-        )
-        for merge in merges:
+        lines = render_labelled_details(commands) + ([] if self.is_for_single_agent else self._render_summary(width))
+        for merge in () if self.is_summary else merges:
             if not self.is_for_single_agent:
                 heading = show.sanitize(f"{merge.preview.name}: {merge.description.title}")
                 lines += [
@@ -251,58 +265,39 @@ class MergeProposal:
             )
         return _LINES.join(lines)
 
-    def _get_conflict_warning(self, preview: MergePreview) -> str:
-        return preview.warning_if_committed if self.commits_leftovers else preview.warning
-
     def _list_labelled_plan_details(self, merge: PlannedMerge) -> list[tuple[str, str]]:
-        """Return the (label, text) lines that describe a planned merge.
-
-        If the merge queue predicts a conflict, that warning replaces the usual "Conflicts" line.
-        """
-        digest, warning = merge.description.get_digest(), self._get_conflict_warning(merge.preview)
-        hidden = set(() if self.shows_details else digest.routine).union(digest.conflicts if warning else ())
+        """Return the (label, text) lines that describe a planned merge. Of several, the summary has the conflicts."""
+        digest = merge.description.get_digest()
+        hidden = {
+            *(() if self.shows_details else digest.routine),
+            *(() if self.is_for_single_agent else digest.conflicts),
+        }
         facts = [fact for position, fact in enumerate(merge.description.facts) if position not in hidden]
-        if merge.preview.doubts:
-            facts.insert(0, ("Warning", merge.preview.doubts))
-        return [("Conflicts", warning), *facts] if warning else facts
+        return [("Warning", merge.preview.doubts), *facts] if merge.preview.doubts else facts
 
-    def _render_multi_agent_overview(self, width: int) -> list[Content]:
-        merges = {merge.preview.agent: merge for merge in self.planned_merges}
-        name_cells = min(width // 3, max((show.cell_width(item.name) for item in self.previews), default=0)) + 4
-        lines, position = [], 0
-        for preview in self.previews:
-            merge = merges.get(preview.agent)
-            if merge is None or not merge.has_commits_or_removes_worktree:
-                reason = merge.description.blocker or "It has no commits to merge" if merge else preview.error
-                number, text, style = "-", f"Left out. {reason}", "$second"
-            else:
-                position += 1
-                blocker = merge.description.blocker
-                problem = f"Will be skipped: {blocker}" if blocker else self._get_conflict_warning(preview)
-                if preview.doubts:
-                    problem = f"{preview.doubts} · {problem or _summarize_planned_merge(merge)}"
-                number, text, style = (
-                    str(position),
-                    problem or _summarize_planned_merge(merge),
-                    "$error" if problem else "",
-                )
-            label = show.fit_to_width(f"{number:>2}  {show.sanitize(preview.name)}", name_cells)
-            lines.append(
-                show.format_with_hanging_indent(label, text, width, name_cells + 2, 3, "b").stylize_before(style)
+    def _render_summary(self, width: int) -> list[Content]:
+        forecasts, merges = self.forecasts, self.planned_merges
+        names = {item.agent: f'"{self.names.get(item.agent) or item.name}"' for item in self.previews}
+        secs = max((merge.preview.check_secs for merge in merges), default=0)
+        check = describe_check(is_checked=any(merge.shown.check for merge in merges), secs=secs)
+        is_together = all(merge.preview.forecast for merge in merges)
+        lines = summarize_landing(forecasts, names, check if is_together else "in turn, as that machine's version does")
+        landing = [merge for merge in merges if not forecasts[merge.preview.agent].stays]
+        notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
+        if left_out := sum(bool(merge.shown.uncommitted) and not self.commits_leftovers for merge in landing):
+            key = key_label_for("commit", KeyContext.MERGE)
+            notes.append(
+                f"The uncommitted files of {show.pluralize(left_out, 'task')} are left out; {key} includes them"
             )
-        return lines
-
-
-def _summarize_planned_merge(merge: PlannedMerge) -> str:
-    description, added = merge.description, merge.description.get_digest().added
-    is_left_out = merge.shown.uncommitted and not description.commits_leftovers
-    parts = (
-        ", ".join(added) if added else "No commits to merge" * (not description.commits_leftovers),
-        "uncommitted work committed and merged" if description.commits_leftovers else "",
-        "uncommitted work left out" if is_left_out else "",
-        "then removed" if description.removes_worktree else "kept",
-    )
-    return " · ".join(filter(None, parts))
+        if removed := sum(merge.description.removes_worktree for merge in landing):
+            notes.append(f"Then removes {show.pluralize(removed, 'worktree')}, and ends the agents there")
+        return [
+            *(
+                show.format_with_hanging_indent(f"{count:>3}", text, width, 4, _MAX_FACT_LINES, "b")
+                for count, text in lines
+            ),
+            *(show.format_with_hanging_indent("", note, width, 0, 3).stylize_before("$second") for note in notes),
+        ]
 
 
 def _describe_outcome(plan: MergeVariantPreview, target: str) -> str:

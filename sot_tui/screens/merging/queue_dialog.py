@@ -63,8 +63,11 @@ def _describe_finished_merge(item: _MergeQueueEntry, output: MergeOutputTail) ->
         key = key_label_for("merge", KeyContext.MERGE_QUEUE)
         status.append(f'To include uncommitted files, press {key} and choose "commit first"')
     parts = ["\n".join((*status, *output.lines[-_LAST_LINES:]))]
-    if output.fix_prompt and item.merge.state is MergeState.FAILED:
-        parts += [f"{key_label_for('reply', KeyContext.MERGE_QUEUE)} sends this prompt:", output.fix_prompt]
+    key = key_label_for("reply", KeyContext.MERGE_QUEUE)
+    if (staying := follow_up.list_tasks_to_send_back(*item))[1:] and output.is_conflict is not None:
+        parts.append(f"{key} sends the {len(staying)} tasks that stayed back to their agents.")
+    elif output.fix_prompt and item.merge.state is MergeState.FAILED:
+        parts += [f"{key} sends this prompt:", output.fix_prompt]
     if len(output.lines) > _LAST_LINES:
         parts += ["More of the output:", "\n".join(output.lines)]
     return "\n\n".join(parts)
@@ -182,10 +185,7 @@ class MergeQueueDialog(Dialog[None]):
         if item is None:
             heading, text = (
                 "",
-                (
-                    f"Mark agents with {key_label_for('mark')} and press {key_label_for('merge')} to merge "
-                    "them one after the other."
-                ),
+                (f"Mark agents with {key_label_for('mark')} and press {key_label_for('merge')} to land them together."),
             )
         else:
             output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutputTail()
@@ -223,6 +223,7 @@ class MergeQueueDialog(Dialog[None]):
             return "The agent has been asked already"
         if name == "reply":
             has_prompt = merge.state is MergeState.FAILED and merge.has_fix_prompt
+            has_prompt |= bool(follow_up.list_tasks_to_send_back(*item))
             return follow_up.explain_why_fix_cannot_be_requested(item.machine, merge.agent, has_prompt=has_prompt)
         is_listed = item.machine.find_agent_list_entry(merge.agent) is not None
         is_possible, reason = {
@@ -239,14 +240,11 @@ class MergeQueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
-        """Ask the agent of the selected failed merge to fix its branch, and select the next failed merge."""
+        """Send the selected failed merge back, with those that stayed with it, and select the next failed merge."""
         if item := self._selected_merge:
             machine, merge = item
-            output = await machine.client.run_command(ReadMergeOutput(merge.id))
-            if not output.fix_prompt:
-                machine.show_error(output.fault or follow_up.NOTHING_TO_FIX)
+            if (outcome := await follow_up.send_back(self, machine, merge)) is None:
                 return
-            outcome = await follow_up.send_fix_prompt(machine, merge.agent, output.fix_prompt, merge.id)
             machine.show_command_result(outcome)
             if outcome.good:
                 await machine.poll_briefly_until_true(lambda: machine.fleet.merges.get(merge.id) != merge)

@@ -43,7 +43,7 @@ Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
   --discard    also remove uncommitted and unmerged work, and print the command that brings it back
 
 Run it inside the project. Only worktrees created by the dashboard or by worktree-new are removed, along with their
-branches. Uncommitted or unmerged work is kept unless you discard it. Agents cannot use --discard.
+branches, and only if their work is merged. --discard takes any worktree by its folder's name. Agents cannot use it.
 Work counts as merged if its base branch holds it now, also as a squash. An interrupted removal is finished.
 """
 _PREFIX = "sot-tui worktree-clean:"
@@ -58,10 +58,10 @@ def main(argv: list[str]) -> int:
     if args.error:
         return report_usage_error(USAGE, f"{_PREFIX} {args.error}")
     wanted = args.positionals
-    invalid = next((word for word in wanted if not worktrees.is_valid_worktree_name(word)), "")
-    if invalid:
-        return report_usage_error(USAGE, f"{_PREFIX} {invalid} is neither an option nor a short name")
     discard = args.has_option("--discard")
+    invalid = next((word for word in wanted if not worktrees.is_valid_worktree_name(word)), "")
+    if invalid and (not discard or invalid.startswith("-")):
+        return report_usage_error(USAGE, f"{_PREFIX} {invalid} is neither an option nor a short name")
     if discard and not wanted:
         return report_usage_error(USAGE, f"{_PREFIX} name the worktrees to discard")
     home = get_current_comm_home()
@@ -89,11 +89,17 @@ def main(argv: list[str]) -> int:
     states = [remove_worktree.read_worktree_state_for_removal(repo, tree, snapshot, home.clock.now()) for tree in trees]
     states = ended_agents.exclude_from_live_agents(states, ended_agents.find_addresses_of_ended_agents(home))
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
-    for missing in sorted(set(wanted) - {state.shortname for state in states} - set(unfinished)):
+    for missing in sorted(
+        set(wanted) - {name for state in states for name in _list_names(repo, state)} - set(unfinished)
+    ):
         print_stderr(f"{_PREFIX} there is no worktree {missing}; `sot-tui worktree-status` lists them")
         code = ExitCode.FAILED
     kept_any = _remove_or_keep_worktrees(repo, states, args, cwd)
     return ExitCode.FAILED if wanted and kept_any else code
+
+
+def _list_names(repo: Repository, state: WorktreeState) -> set[str]:
+    return {discard_worktree.get_name(repo, state), os.path.basename(state.tree.path), state.tree.path}
 
 
 def _remove_or_keep_worktrees(
@@ -104,7 +110,7 @@ def _remove_or_keep_worktrees(
     discard, dry, ignored = (args.has_option(name) for name in ("--discard", "--dry-run", "--ignored"))
     remaining = {state.tree.path: state for state in states}
     for state in worktrees.sort_for_removal(states):
-        if wanted and state.shortname not in wanted:
+        if wanted and _list_names(repo, state).isdisjoint(wanted):
             continue
         if discard:
             reason = discard_worktree.find_reason_not_to_discard(repo, state, cwd, ignored=ignored)
@@ -166,18 +172,20 @@ def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: 
     """Remove a worktree and its branch, unless this is a dry run. Return git's error, or "" on success."""
     tree = state.tree
     if dry:
-        print_result(f"would remove {tree.path} and {tree.branch}")
+        print_result(f"would remove {tree.path}" + f" and {tree.branch}" * bool(state.shortname))
         return ""
     try:
-        _tear_down(tree.path)
+        if not tree.missing:
+            _tear_down(tree.path)
         if discard:
             restore, reason = discard_worktree.save_work_and_remove_worktree(repo, state)
         else:
             restore, reason = "", remove_worktree.remove_worktree_and_branch(repo, tree)
     except SotError as error:
         return error.message
-    print_result(f"removed {tree.path}" + (f"; {tree.branch} stays: {reason}" if reason else f" and {tree.branch}"))
-    if restore and not reason:
+    branch = f"; {tree.branch} stays: {reason}" if reason else f" and {tree.branch}"
+    print_result(f"removed {tree.path}" + branch * bool(tree.branch))
+    if restore and not (reason and state.shortname and state.origin):
         print_result(f"  to get its work back: {restore}")
     for handle in state.handles:
         print_result(f"  @{handle} is still listed: sot-tui leave --name {handle}")

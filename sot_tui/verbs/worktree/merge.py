@@ -10,29 +10,32 @@ from functools import partial
 
 from sot_tui.base import config, options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
+from sot_tui.base.git.landing import describe_check, summarize_landing
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import labels, occupants, scan
+from sot_tui.fleet.checks.current import list_passed_agents
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
+from sot_tui.history.agent_task import read_task
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
 from sot_tui.session.terminal_control import despawning
-from sot_tui.verbs import send
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.shared.project_advice import print_missing_settings
 from sot_tui.verbs.worktree import pull_request
-from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
+from sot_tui.verbs.worktree.asking import send_back_in_order, send_task_to_agent
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
-from sot_tui.wire.prompts import send_prompt
-from sot_tui.work import checkout, git
-from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
+from sot_tui.work import git
+from sot_tui.work.merge import landing, messages, order, passed_trees, plan as plans, undo, wording
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
 from sot_tui.work.remove_worktree import RemovalConsent
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
@@ -45,17 +48,19 @@ USAGE = """\
 Examples:
   sot-tui merge @api-wt-login-mac              merge its branch into its base, then clean up
   sot-tui merge @api-wt-login-mac --dry-run    only try it
-  sot-tui merge @cart @tax @docs --squash      merge several in turn, each as one commit
+  sot-tui merge @cart @tax @docs --squash      land several after one check, each as one commit
+  sot-tui merge --passed                       land all work in this project that passed its check
   sot-tui merge api/login@atlas                merge an agent on the machine atlas
-  sot-tui merge --undo                         take back the last merge in this project
+  sot-tui merge --undo                         take back the last landing in this project
 
-Usage: sot-tui merge @AGENT... [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
+Usage: sot-tui merge @AGENT... [--passed] [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
                      [--commit] [--commit-message TEXT] [--keep] [--check | --no-check] [--no-verify]
                      [--ask-agent] [--dry-run] [--yes]
        sot-tui merge @AGENT... --pr [--draft] [--force-with-lease] [--into BRANCH] [--message TEXT]
        sot-tui merge @AGENT... --on-github [--merge | --squash | --rebase] [--keep]
        sot-tui merge --undo [@AGENT] [--dry-run] [--yes]
 
+  --passed       take the worktrees that passed, with the uncommitted files that they passed with
   --pr           push the branch, and open or update its pull request with gh; --message gives the title and body
   --draft        open it as a draft
   --force-with-lease    agree to replace the agent's own commits on the remote, after a rebase
@@ -65,12 +70,13 @@ Usage: sot-tui merge @AGENT... [--merge | --squash | --rebase | --pr] [--into BR
   --keep         keep the agent, its worktree and its branch
   --no-check     skip the command in `git config sot-tui.check`
   --no-verify    skip the hooks that git's --no-verify skips
-  --ask-agent    send a conflict, a failed check or uncommitted work back to the agent as your prompt
+  --ask-agent    send a conflict, a failed check or uncommitted work back as your prompt; several go in order
   --dry-run      build the result and throw it away; the set-up and the check run only with --check or --yes
   --undo         move the target back, unless something is built on the merge or it has been pushed
   --yes          do not ask first (it asks only if its input is a terminal)
 
 The result is built with git's hooks and settings in a scratch worktree, and is checked there before the target moves.
+If several fail the check together, halving finds those at fault, and the others land.
 In the main checkout, --commit checks and commits the files that changed since the agent started.
 A branch whose pull request has been merged is only cleaned up.
 The exit code is 1 if any branch could not be merged. Uncommitted work is never removed.
@@ -105,7 +111,9 @@ def main(argv: list[str]) -> int:
 def _find_usage_error(args: options.ParsedArgs) -> str | None:
     extra = next((name for name in args.values_by_option_name if name not in {"--undo", "--dry-run", "--yes"}), "")
     errors = {
-        f"name an agent from `sot-tui list`. {_WITHOUT_AGENT}": not (args.positionals or args.has_option("--undo"))
+        f"name an agent from `sot-tui list`. {_WITHOUT_AGENT}": not (
+            args.positionals or args.has_option("--undo", "--passed")
+        )
         or not all(map(user_input.parse_handle, args.positionals)),
         "choose one of --merge, --squash, --rebase and --pr": sum(
             args.has_option(f"--{name}") for name in plans.METHODS
@@ -118,7 +126,8 @@ def _find_usage_error(args: options.ParsedArgs) -> str | None:
         "--commit-message needs a value": not args.values_by_option_name.get("--commit-message", "-").strip(),
         "a rebase keeps the commits' own messages, so it takes no --message": args.has_option("--rebase")
         and args.has_option("--message"),
-        "--message is for one agent": args.has_option("--message") and args.positionals[1:],
+        "--message is for one agent": args.has_option("--message")
+        and (args.positionals[1:] or args.has_option("--passed")),
         f"--undo does not go with {extra}": args.has_option("--undo") and extra,
         "--undo takes back one merge at a time": args.has_option("--undo") and args.positionals[1:],
     }
@@ -129,6 +138,12 @@ class _PlannedMerge(NamedTuple):
     agent: AgentView
     plan: plans.MergePlan
     options: plans.MergeOptions
+
+    @property
+    def can_start(self) -> bool:
+        """Whether it would change anything, as far as its own plan shows."""
+        has_effect = wording.has_work_to_merge(*self[1:]) or wording.will_remove_worktree(*self[1:])
+        return has_effect and not wording.find_merge_blocker(self.plan, self.options)
 
 
 class _MergeCommand:
@@ -146,49 +161,61 @@ class _MergeCommand:
         )  # fmt: skip
 
     def merge_agents(self) -> int:
-        """Show all plans, ask once, and merge in the order given. A failure does not stop the later merges."""
+        """Show the plan, ask once, and land the branches together. One that fails does not stop the others."""
+        merges, code = self._plan_merges()
+        ordered = order.order_plans([merge.plan for merge in merges])
+        merges = [merges[position]._replace(plan=plan) for position, plan in ordered.items()]
+        if self._args.has_option("--passed"):
+            for merge in [merge for merge in merges if order.is_left_behind(merge.plan, list(ordered.values()))]:
+                code = report_failure(
+                    f"{_PREFIX} {merge.plan.source.branch}: {order.describe_missing_base(merge.plan)}"
+                )
+                merges.remove(merge)
+        self._print_plans(merges)
+        titles = [wording.format_merge_title(merge.plan, merge.options) for merge in merges if merge.can_start]
+        if titles and not self._ask_user_to_confirm(join_names_with_limit(titles, 3, "; ")):
+            raise RefusedError("Cancelled. Nothing was merged")
+        tasks = [landing.MergeTask(plan, choices, len(plan.commit_subjects)) for _, plan, choices in merges]
+        blockers = [wording.find_merge_blocker(merge.plan, merge.options) for merge in merges]
+        with self._relay:
+            if all(blockers):
+                results = list(filter(None, blockers))
+            elif self._args.has_option("--dry-run"):
+                results = self._rehearse(tasks)
+            else:
+                results = landing.land_tasks(self._context, tasks)
+        outcomes = list(zip(merges, results, strict=True))
+        codes = [self._report_result(*outcome, name_branch=len(merges) > 1 or bool(code)) for outcome in outcomes]
+        if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
+            self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
+        return max((code, *codes))
+
+    def _plan_merges(self) -> tuple[list[_PlannedMerge], int]:
+        """Plan each agent's merge, and deal with those that take a pull request. Return the exit code so far too."""
         found = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
-        agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in found}
+        passed = self._list_passed_agents() if self._args.has_option("--passed") else []
+        agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*found, *passed)}
         merges, codes = [], [0]
         for folder, agent in agents.items():
             try:
+                send_task = partial(send_task_to_agent, self._home, self._caller, agent)
+                owner = pull_request.AgentBeingMerged(
+                    folder, agent.session, send_task, self._ask_user_to_confirm, self._caller.row
+                )
                 with self._relay:
-                    session, send_task = (
-                        agent.session,
-                        partial(self._send_task_to_agent, agent),
-                    )
-                    owner = pull_request.AgentBeingMerged(
-                        folder, session, send_task, self._ask_user_to_confirm, self._caller.row
-                    )
                     code = pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
                 if code is None:
-                    merges.append(self._plan_merge_and_print_plan(agent, folder))
+                    merges.append(self._plan_merge(agent, folder, commits=agent in passed))
                 codes.append(code or 0)
             except RefusedError as error:
                 codes.append(report_failure(f"{_PREFIX} {error.message}"))
-        startable = [merge for merge in merges if not wording.find_merge_blocker(merge.plan, merge.options)]
-        changing = [
-            wording.format_merge_title(plan, choices)
-            for _, plan, choices in startable
-            if wording.has_work_to_merge(plan, choices) or wording.will_remove_worktree(plan, choices)
-        ]
-        if changing and not self._ask_user_to_confirm("; ".join(changing)):
-            raise RefusedError("Cancelled. Nothing was merged")
-        rehearsed: dict[tuple[str, str], str] = {}
-        for position, planned in enumerate(merges):
-            try:
-                merge = self._replan_if_base_changed(planned) if position else planned
-            except RefusedError as error:
-                codes.append(report_failure(f"{_PREFIX} {error.message}"))
-                continue
-            with self._relay:
-                result = wording.find_merge_blocker(merge.plan, merge.options) or (
-                    self._dry_run_merge(merge, rehearsed)
-                    if self._args.has_option("--dry-run")
-                    else steps.execute_merge_plan(self._context, merge.plan, merge.options)
-                )
-            codes.append(self._report_result(merge, result, name_branch=len(agents) > 1))
-        return max(codes)
+        return merges, max(codes)
+
+    def _list_passed_agents(self) -> list[AgentView]:
+        common = git.find_common_git_folder(identity.get_working_folder())
+        if not (agents := list_passed_agents(self._fleet, common, self._home.clock.now())):
+            raise RefusedError("No work in this project is known to have passed. `sot-tui list` shows the checks")
+        return agents
 
     def undo_last_merge(self) -> int:
         folder, agent_folder = identity.get_working_folder(), ""
@@ -197,8 +224,9 @@ class _MergeCommand:
             agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(agent))
             folder = agent_folder if os.path.isdir(agent_folder) else locate_removed_worktree(agent_folder)[1] or folder
         plan = undo.plan_undo(self._home, folder, self._list_running_agents_and_shells())
-        if agent_folder and not f"{agent_folder}/".startswith(f"{os.path.realpath(plan.record.folder)}/"):
-            raise RefusedError(f"The last merge was that of {plan.record.branch}, and only the last can be undone")
+        folders = tuple(f"{os.path.realpath(record.folder)}/" for record in plan.landing)
+        if agent_folder and not f"{agent_folder}/".startswith(folders):
+            raise RefusedError(f"The last merge was that of {plan.subject}, and only the last can be undone")
         _print_plan(undo.format_undo_title(plan), undo.describe_undo(plan))
         if plan.blocker:
             raise RefusedError(plan.blocker)
@@ -211,7 +239,7 @@ class _MergeCommand:
         print_result(sanitize_line(result.message))
         return ExitCode.OK
 
-    def _plan_merge_and_print_plan(self, agent: AgentView, folder: str) -> _PlannedMerge:
+    def _plan_merge(self, agent: AgentView, folder: str, *, commits: bool) -> _PlannedMerge:
         args, clean = self._args, not self._args.has_option("--keep")
         present = occupants.list_agent_folders_and_activity(
             self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
@@ -223,9 +251,10 @@ class _MergeCommand:
         if any(occupant.row == self._caller.row for occupant in plan.rows):
             reason = "this command runs in its terminal"
             plan = plan._replace(keep_reason=reason, keep_reason_if_committed=reason)
-        suggested = (
-            messages.suggest_commit_message(plan, labels.list_topics(agent)) if args.has_option("--commit") else ""
-        )
+        subject, task = make_commit_subject(*labels.list_topics(agent)), read_task(self._home, os.environ, agent)
+        suggested = ""
+        if plan.uncommitted_files and (commits or args.has_option("--commit")):
+            suggested = messages.add_task(messages.suggest_commit_subject(plan, subject), task)
         choices = plans.MergeOptions(
             method=next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method),
             clean=clean,
@@ -233,57 +262,49 @@ class _MergeCommand:
             message=args.values_by_option_name.get("--message", "").strip(),
             commit_message=args.values_by_option_name.get("--commit-message", suggested).strip(),
             hooks=not args.has_option("--no-verify"),
+            subject=subject,
+            task=task,
         )
-        _print_plan(wording.format_merge_title(plan, choices), wording.list_merge_plan_details(plan, choices))
-        print_missing_settings(_PREFIX, folder)
         return _PlannedMerge(agent, plan, choices)
 
-    def _replan_if_base_changed(self, merge: _PlannedMerge) -> _PlannedMerge:
-        """Plan a merge again if an earlier merge in this run changed its base branch, and return the plan to use.
+    def _print_plans(self, merges: list[_PlannedMerge]) -> None:
+        for _, plan, choices in merges:
+            _print_plan(wording.format_merge_title(plan, choices), wording.list_merge_plan_details(plan, choices))
+        if merges[1:]:
+            commits = any(merge.options.commit_message for merge in merges)
+            by_folder = {merge.plan.source.path: merge.plan for merge in merges}
+            _, first, choices = merges[0]
+            is_checked = choices.check and any(plan.settings.check for plan in by_folder.values())
+            check = describe_check(is_checked=is_checked, secs=passed_trees.read_duration(first))
+            forecasts = order.forecast_landing(by_folder, commits_first=commits)
+            summary = summarize_landing(forecasts, {key: plan.source.branch for key, plan in by_folder.items()}, check)
+            _print_plan(f"Of these {len(merges)}:", [(f"{count:>10}", text) for count, text in summary])
+        for folder in {merge.plan.common: merge.plan.source.path for merge in merges}.values():
+            print_missing_settings(_PREFIX, folder)
 
-        The user must confirm a new plan. Raises RefusedError if the user declines.
-        """
-        folder = merge.plan.source.path
-        if (
-            self._args.has_option("--into")
-            or merge.plan.is_in_place
-            or checkout.find_checkout(folder).base == merge.plan.target
-        ):
-            return merge
-        merge = self._plan_merge_and_print_plan(merge.agent, folder)
-        if not self._ask_user_to_confirm(wording.format_merge_title(merge.plan, merge.options)):
-            raise RefusedError(f"Cancelled. {merge.plan.source.branch} was not merged")
-        return merge
-
-    def _dry_run_merge(self, merge: _PlannedMerge, rehearsed: dict[tuple[str, str], str]) -> MergeResult:
-        """Dry-run one agent's merge, as if the agents named before it on the command line were already merged.
-
-        `rehearsed` maps (repository, target branch) to the commit that the last dry run produced, and is updated here.
-        """
-        _, plan, choices = merge
+    def _rehearse(self, tasks: list[landing.MergeTask]) -> list[MergeResult]:
         # Without one of these options, the user has not agreed to the project's commands, and may not have seen them.
-        run_commands, untried = self._args.has_option("--check", "--yes"), []
-        if not run_commands:
+        run_commands = self._args.has_option("--check", "--yes")
+        results = landing.rehearse_tasks(self._context, tasks, run_commands=run_commands)
+
+        def describe_success(plan: plans.MergePlan, choices: plans.MergeOptions) -> str:
+            if not wording.has_work_to_merge(plan, choices):
+                return "Dry run: nothing was changed"
             hooks_need_setup = bool(plan.settings.setup and plan.hooks_to_run(choices))
             untried = ["the check"] * bool(choices.check and plan.settings.check) + ["the hooks"] * hooks_need_setup
-        key = plan.common, plan.target
-        result = steps.dry_run_merge(self._context, plan, choices, rehearsed.get(key, ""), run_commands=run_commands)
-        if not result.ok:
-            return result
-        if not wording.has_work_to_merge(plan, choices):
-            return result._replace(message="Dry run: nothing was changed")
-        rehearsed[key] = result.commit
-        rest = f", but {' and '.join(untried)} did not run (add --check)" if untried else ""
-        return result._replace(message=f"Dry run: {plan.source.branch} can be merged{rest}. Nothing was changed")
+            rest = f", but {' and '.join(untried)} did not run (add --check)" if untried and not run_commands else ""
+            return f"Dry run: {plan.source.branch} can be merged{rest}. Nothing was changed"
+
+        return [
+            result._replace(message=describe_success(task.plan, task.options)) if result.ok else result
+            for task, result in zip(tasks, results, strict=True)
+        ]
 
     def _report_result(self, merge: _PlannedMerge, result: MergeResult, *, name_branch: bool) -> int:
         if result.ok:
             print_result(sanitize_line(result.message))
             return ExitCode.OK
-        branch, asks = (
-            merge.plan.source.branch,
-            self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"),
-        )
+        branch = merge.plan.source.branch
         subject = f"{branch}: " if name_branch and not result.message.startswith(branch) else ""
         hints = ["--commit commits it"] * bool(
             merge.plan.uncommitted_files and not wording.has_work_to_merge(merge.plan, merge.options)
@@ -296,13 +317,18 @@ class _MergeCommand:
         )
         hints += ["see git config sot-tui.copy, .setup and .check"] * (result.failure is MergeFailureReason.PROJECT)
         hint = f"; {', and '.join(hints)}" if hints else ""
-        code = report_failure(f"{_PREFIX} {subject}{result.message}{hint}")
-        if result.fix_prompt and asks:
+        return report_failure(f"{_PREFIX} {subject}{result.message}{hint}")
+
+    def _send_back(self, staying: list[tuple[_PlannedMerge, MergeResult]]) -> None:
+        method = staying[0][0].options.method if staying else ""
+        if staying[1:] and send_back_in_order(self._home, [(merge.agent, result) for merge, result in staying], method):
+            return
+        for merge, result in staying:
             try:
-                self._send_task_to_agent(merge.agent, result.fix_prompt)
+                if result.fix_prompt:
+                    send_task_to_agent(self._home, self._caller, merge.agent, result.fix_prompt)
             except RefusedError as error:
                 report_failure(f"{_PREFIX} {error.message}")
-        return code
 
     def _ask_user_to_confirm(self, subject: str) -> bool:
         """Ask the user on the terminal whether to go ahead, even if stdout is a pipe, and return the answer.
@@ -334,13 +360,6 @@ class _MergeCommand:
         ):
             raise RefusedError(ended.message)
 
-    def _send_task_to_agent(self, agent: AgentView, task: str) -> None:
-        if agent.accepts_prompts and _send_task_as_prompt(self._home, agent.id, task):
-            return
-        if not agent.is_registered:
-            raise RefusedError(f"The task was not sent: {agent.mention} has no address")
-        _send_task_as_message(self._home, self._caller, agent.address, task)
-
 
 def _open_tty_for_writing(path: str, _flags: int) -> int:
     return os.open(path, os.O_WRONLY | os.O_NOCTTY)
@@ -362,37 +381,6 @@ def _describe_requester(home: CommHome, caller: SessionIdentity) -> str:
     if reason := user_check.explain_why_caller_is_not_user(home, os.environ, pid):
         return f"{f'@{caller.name}' if caller.name else 'an agent or script'} (pid {pid}: {reason})"
     return f"the user (pid {pid})"
-
-
-def _send_task_as_prompt(home: CommHome, handle: str, task: str) -> bool:
-    """Type `task` into an agent as the user's prompt, through the engine. Return whether it was sent.
-
-    Nothing is sent if no engine is running, or if this command was not run by the user.
-    """
-    engine = LocalEngineClient(home, os.environ)
-    if not engine.endpoint or user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
-        return False
-    print_result(sanitize_line(send_prompt(engine.run_command, handle, task)["sentence"]))
-    return True
-
-
-def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, task: str) -> None:
-    """Send `task` to an agent as a mail message.
-
-    The sender is the session that runs this command. If that session is not registered, or is itself the recipient, the
-    sender is the user.
-    """
-    if caller.name and caller.name != handle:
-        send.send_message(f"@{handle}", task)
-        return
-    try:
-        print_result(
-            sanitize_line(LocalEngineClient(home, os.environ).run_command("send", to=handle, text=task)["sentence"])
-        )
-    except EngineRefusal as refused:
-        if refused.code in {NOT_RUNNING, NOT_JOINED}:
-            raise RefusedError("The task has no sender. Open the dashboard, or run sot-tui join here") from refused
-        raise
 
 
 def _read_agent_states_or_raise(home: CommHome) -> Fleet:

@@ -13,7 +13,7 @@ import re
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import worktrees
-from sot_tui.work.branches import landed, refs
+from sot_tui.work.branches import landed, refs, stacked
 
 if TYPE_CHECKING:
     from sot_tui.work.timed_process import GitReader
@@ -33,6 +33,8 @@ class BaseBranch(NamedTuple):
     """Its local ref, or its remote-tracking ref if the local branch has been deleted."""
     deleted: str = ""
     """The earlier base that this one replaces because it no longer exists."""
+    dropped: tuple[str, ...] = ()
+    """The commits that the worktree has from the tasks below it, and that those have dropped since."""
 
 
 def read_worktree_origin(git_folder: str) -> WorktreeOrigin | None:
@@ -68,7 +70,18 @@ class BaseBranchFinder:
 
     def find_base(self, branch: str, head: str, origin: WorktreeOrigin | None) -> BaseBranch:
         """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
-        return self._find_base_recursively(branch, head, origin, frozenset())
+        base = self._find_base_recursively(branch, head, origin, frozenset())
+        dropped, seen, origins = list[str](), {branch, ""}, [origin or worktrees.WorktreeOrigin(base.name, "")]
+        for below in origins if head else ():  # it grows by the origin of each task that is found
+            dropped += below.dropped
+            for name in [name for name in (below.base, *below.fallbacks, below.builds_on) if name not in seen]:
+                seen.add(name)
+                if (parent := self._read_branch_refs_cached(name)).commit and self._is_short_lived_branch(parent):
+                    dropped += stacked.list_dropped_commits(
+                        self._reader, parent, branch, head, below.start * (name == below.base)
+                    )
+                    origins.extend(filter(None, [self._read_branch_worktree_origin(parent)]))
+        return base._replace(dropped=tuple(dict.fromkeys(dropped)))
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:
         """Return the base of the branch `name`, then that branch's base, and so on."""
@@ -88,6 +101,9 @@ class BaseBranchFinder:
         `above` lists the branches that are based on `branch`. None of them can be its base, since that would be a
         cycle.
         """
+        if origin and origin.builds_on:
+            usual = self._find_base_recursively(branch, head, origin._replace(builds_on=""), above)
+            return usual if origin.builds_on in above else self._prefer_merged_in_branch(origin.builds_on, head, usual)
         if origin and origin.base:
             candidates = [origin.base, *origin.fallbacks]
         else:
@@ -104,6 +120,15 @@ class BaseBranchFinder:
             deleted = deleted or name
         name = self._find_closest_branch(branch, "" if deleted else head)
         return BaseBranch(name, name and refs.HEADS + name, deleted)
+
+    def _prefer_merged_in_branch(self, name: str, head: str, base: BaseBranch) -> BaseBranch:
+        """Return the branch `name` if `head` has work of it that `base` lacks, and otherwise `base`."""
+        self.consulted_refs.add(refs.HEADS + name)
+        tip = self._read_branch_refs_cached(name).commit
+        shared = tip and head and base.name and self._reader.read_output_text("merge-base", tip, head)
+        if shared and not landed.compare_commit_with_target_branch(self._reader, base.name, shared).is_merged:
+            return BaseBranch(name, refs.HEADS + name)
+        return base
 
     def _read_branch_refs_cached(self, name: str) -> refs.BranchRefs:
         if name not in self._branches:

@@ -1,8 +1,9 @@
 """Decides which of a branch's commits are currently merged into its target branch (docs/internals/merging.md).
 
-Merging, clean-up, the history and pull requests all use `compare_commit_with_target_branch`. It looks at the target's
-current history and content, never at a record that a merge once happened. So it notices a reset, a revert, and a squash
-or rebase made elsewhere. Work counts as not merged unless there is evidence that it was. Nothing is written or fetched.
+Merging, clean-up, the history and pull requests all use `compare_commit_with_target_branch`. Our own merges are known
+by their records, which count only while the target holds their results, so a reset or a revert is noticed. A squash or
+rebase by another tool has no record, and is recognised by its changes. Work counts as not merged unless there is
+evidence that it was. Nothing is written or fetched.
 """
 
 from __future__ import annotations
@@ -30,7 +31,6 @@ SERVER_MERGE_REFS = "refs/sot-tui/merged-as"
 MAX_COMPARED_COMMITS = 200
 """How many commits of the branch, and of the target's commits to the same files, are compared by content."""
 _MAX_RELATED_BRANCHES = 4
-_COMMIT_ACTIONS = ("commit:", "commit (amend)", "commit (cherry-pick)", "cherry-pick", "revert", "am:")
 
 
 class BranchComparison(NamedTuple):
@@ -50,8 +50,10 @@ class BranchComparison(NamedTuple):
     """Own commits that are in the target's history but were undone there. Merging again would not restore them."""
     stacked_on: str = ""
     """The snapshot of the target's uncommitted files that the branch started from, unless the target has them now."""
-    has_snapshot: bool = False
-    """Its history has a snapshot that is neither in the target's history nor counted as its own work."""
+    has_borrowed: bool = False
+    """It has another branch's snapshot, or its dropped or squashed commits, which must not land with it."""
+    snapshots: tuple[tuple[str, str], ...] = ()
+    """Other branches' snapshots among `unmerged`, each with its owner."""
 
     @property
     def is_merged(self) -> bool:
@@ -68,13 +70,20 @@ class _SquashedOrRebasedTip(NamedTuple):
 
 
 def compare_commit_with_target_branch(
-    reader: GitReader, target: str, tip: str, branch: str = "", known_squashes: Mapping[str, str] | None = None
+    reader: GitReader,
+    target: str,
+    tip: str,
+    branch: str = "",
+    known_squashes: Mapping[str, str] | None = None,
+    *,
+    dropped: Collection[str] = (),
+    replaced: Collection[str] = (),
 ) -> BranchComparison:
-    """Compare the commit id `tip` with the branch `target` and its remote-tracking branches.
+    """Compare the commit id `tip` with the branch `target` and its remote-tracking branches. Raises UnreadableError.
 
     The reflog of `branch` shows which merged commits were made on it, so that reverts of them are noticed.
     `known_squashes` maps a squash commit in the target to the branch tip that it squashed, as reported by a merged pull
-    request. Raises UnreadableError.
+    request. `dropped` is `Checkout.dropped`. The target stands in for the commits `replaced`, with no record yet.
     """
     target_refs = refs.read_branch_refs(reader, target)
     heads = list(dict.fromkeys(filter(None, (target_refs.commit, *target_refs.remotes.values()))))
@@ -95,51 +104,115 @@ def compare_commit_with_target_branch(
     comparison = BranchComparison(unmerged, fork, behind, from_remote=from_remote)
     if not fork:
         return comparison
-    squashed: list[str] = []
-    reverted: list[str] = []
+    records = stacked.read_records(reader, unmerged[-MAX_COMPARED_COMMITS:]) if unmerged else None
+    squashed, reverted = [commit for commit in unmerged if commit in replaced], list[str]()
     with suppress(UnreadableError):  # a partial clone may lack the contents
         own_merged = _list_merged_commits_made_on_branch(reader, branch, fork) if branch and heads != [fork] else []
         for head in heads:
             reverted += find_reverted_commits(reader, head, own_merged)
-        held = [_find_squashed_commits(reader, head, tip, unmerged, known_squashes or {}) for head in heads]
-        if len(heads) > 1 and any(held) and (common := reader.read_output_text("merge-base", "--octopus", *heads)):
-            # What arrived before the target and its remote copy diverged may have been undone in either.
-            older = _find_squashed_commits(reader, common, tip, unmerged, known_squashes or {})
-            held = [[item for item in found if item not in older or all(held)] for found in held]
-        squashed = [commit for found in held for commit in found]
-    records = stacked.read_records(reader) if unmerged else stacked.StackRecords({}, {})
-    squashed += _find_replaced_commit(reader, heads, unmerged, records.landings)
+    if records is None:
+        return comparison._replace(reverted=tuple(dict.fromkeys(reverted)))
+    recorded = _find_recorded_commits(reader, heads, comparison, records.landings, branch)
+    squashed += recorded
+    if tip not in squashed:
+        with suppress(UnreadableError):
+            inferred = _find_commits_squashed_elsewhere(reader, heads, tip, unmerged, known_squashes or {})
+            squashed += [
+                commit
+                for commit in inferred
+                if all(_has_arrived_since(reader, heads, commit, *landing) for landing in recorded.items())
+            ]
     if squashed:
-        comparison = _leave_out_commits(reader, comparison, tip, [*heads, *squashed])
+        comparison = _leave_out_commits(reader, comparison, tip, heads, squashed)
     if branch != target and (borrowed := [item for item in comparison.unmerged if records.owners.get(item) == target]):
-        comparison = _leave_out_commits(reader, comparison, tip, [*heads, *squashed, borrowed[-1]])
+        comparison = _leave_out_commits(reader, comparison, tip, heads, [*squashed, borrowed[-1]])
         comparison = comparison._replace(stacked_on=borrowed[-1])
-    if not records.owners.keys().isdisjoint(set(unmerged) - set(comparison.unmerged)):
-        comparison = comparison._replace(has_snapshot=True)
-    return comparison._replace(squashed=tuple(dict.fromkeys(squashed)), reverted=tuple(dict.fromkeys(reverted)))
-
-
-def _leave_out_commits(reader: GitReader, comparison: BranchComparison, tip: str, held: list[str]) -> BranchComparison:
+    # Leaving a commit out leaves out its ancestors, so the target must have the work that the parent kept.
+    gone = [commit for commit in comparison.unmerged if commit in dropped]
+    if gone and set(reader.read_output_text("rev-list", *gone, "--not", *heads, *squashed, "--").split()) <= {*gone}:
+        squashed += reader.read_output_text("merge-base", "--independent", *gone).split()
+        comparison = _leave_out_commits(
+            reader, comparison, tip, heads, [*squashed, *filter(None, [comparison.stacked_on])]
+        )
+    foreign = {commit: records.owners[commit] for commit in unmerged if records.owners.get(commit, branch) != branch}
+    left_out = [commit for commit in unmerged if commit not in comparison.unmerged]
+    copied = [commit for commit in left_out[:1] if commit in records.landings or commit in replaced]
+    began_on_copy = bool(copied) and refs.select_commits_made_on_branch(reader, branch, copied) == []
     return comparison._replace(
-        unmerged=_list_commit_ids_in_range(reader, tip, held), fork=reader.read_output_text("merge-base", tip, *held)
+        squashed=tuple(dict.fromkeys(squashed)),
+        reverted=tuple(dict.fromkeys(reverted)),
+        has_borrowed=began_on_copy or any(commit in foreign or commit in dropped for commit in left_out),
+        snapshots=tuple(item for item in foreign.items() if item[0] in comparison.unmerged),
     )
 
 
-def _find_replaced_commit(
-    reader: GitReader, heads: Sequence[str], unmerged: Sequence[str], landings: Mapping[str, str]
+def _leave_out_commits(
+    reader: GitReader, comparison: BranchComparison, tip: str, heads: list[str], held: list[str]
+) -> BranchComparison:
+    # A branch that has merged its target has two bases, and the target's commit is the one that it has caught up with.
+    bases = reader.read_output_text("merge-base", "--all", tip, *heads, *held).split()
+    fork = next((base for base in bases if refs.is_ancestor(reader, base, heads[0])), "") if bases[1:] else ""
+    return comparison._replace(unmerged=_list_commit_ids_in_range(reader, tip, [*heads, *held]), fork=fork or bases[0])
+
+
+def _find_recorded_commits(
+    reader: GitReader, heads: Sequence[str], comparison: BranchComparison, landings: Mapping[str, str], branch: str
+) -> dict[str, str]:
+    """Return the newest unmerged commits for which the target holds the result of a merge, with those results."""
+    found: dict[str, str] = {}
+    remaining = [commit for commit in comparison.unmerged if commit in landings]
+    while remaining:
+        commit = remaining.pop()
+        result = landings[commit]
+        holders = [head for head in heads if refs.is_ancestor(reader, result, head)]
+        if not holders:
+            remaining = [item for item in remaining if landings[item] != result]
+            continue
+        # As after a true merge, a follower does not bring back its predecessor's work, whatever became of that.
+        together = [item for item in (commit, *remaining) if landings[item] == result]
+        is_own = refs.select_commits_made_on_branch(reader, branch, together) != []
+        results = [result, *(landings[item] for item in remaining)]
+        if not (is_own and any(_is_landing_reverted(reader, head, commit, results) for head in holders)):
+            found[commit] = result
+            above = set(
+                _list_commit_ids_in_range(reader, comparison.unmerged[-1], [*heads, *found]) if remaining else ()
+            )
+            remaining = [item for item in remaining if item in above]
+    return found
+
+
+def _is_landing_reverted(reader: GitReader, head: str, commit: str, results: Sequence[str]) -> bool:
+    """Return whether the target has undone a branch's work up to `commit`. The first result is the one that has it."""
+    if results[0] == head and len(set(results)) == 1:
+        return False
+    fork = reader.read_output_text("merge-base", commit, head)
+    paths = patches.read_changed_paths(reader, [(fork, commit)])[0]
+    named = _parse_reverted_commit_ids(_read_commit_messages(reader, fork, head, paths)) if paths else ()
+    return any(result.startswith(named) for result in results) or bool(
+        paths and _find_reverted_files(reader, patches.read_patch(reader, fork, commit), results[0], head, paths)
+    )
+
+
+def _has_arrived_since(reader: GitReader, heads: Sequence[str], commit: str, recorded: str, result: str) -> bool:
+    """Return whether the target got the work between a recorded commit and `commit` after that landing.
+
+    Without this, a branch that reverts its last landing would look like the landing before.
+    """
+    if not refs.is_ancestor(reader, recorded, commit) or refs.is_ancestor(reader, result, commit):
+        return True
+    work = patches.read_patch(reader, recorded, commit)
+    return any(patches.read_patch(reader, result, head).includes_all_edits_of(work) for head in heads)
+
+
+def _find_commits_squashed_elsewhere(
+    reader: GitReader, heads: Sequence[str], tip: str, unmerged: Sequence[str], known_squashes: Mapping[str, str]
 ) -> list[str]:
-    """Return the newest commit of a stack, if any, that was replaced by a merge which the target still holds."""
-    for commit in reversed(unmerged):
-        if (result := landings.get(commit)) and any(
-            refs.is_ancestor(reader, result, head) and not _is_merge_reverted(reader, head, result) for head in heads
-        ):
-            return [commit]
-    return []
-
-
-def _is_merge_reverted(reader: GitReader, head: str, result: str) -> bool:
-    paths = patches.read_changed_paths(reader, [(reader.read_output_text("rev-parse", f"{result}^"), result)])[0]
-    return result.startswith(_parse_reverted_commit_ids(_read_commit_messages(reader, result, head, paths)))
+    held = [_find_squashed_commits(reader, head, tip, unmerged, known_squashes) for head in heads]
+    if len(heads) > 1 and any(held) and (common := reader.read_output_text("merge-base", "--octopus", *heads)):
+        # What arrived before the target and its remote copy diverged may have been undone in either.
+        older = _find_squashed_commits(reader, common, tip, unmerged, known_squashes)
+        held = [[item for item in found if item not in older or all(held)] for found in held]
+    return [commit for found in held for commit in found]
 
 
 def has_commit_made_on_branch(reader: GitReader, branch: str) -> bool | None:
@@ -166,19 +239,11 @@ def _list_merged_commits_made_on_branch(reader: GitReader, branch: str, fork: st
     made on it.
     """
     reflog = refs.read_reflog(reader, refs.HEADS + branch)
-    own = {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
+    own = refs.list_identities_of_commits_made(reflog)
     if not own or reflog[-1].commit == fork:
         return []
-    log = reader.read_output_text(
-        "rev-list",
-        "--no-merges",
-        "--topo-order",
-        "--reverse",
-        "--format=%H %at%f",
-        f"{reflog[-1].commit}..{fork}",
-        "--",
-    )
-    return [commit for commit, _, identity in (line.partition(" ") for line in log.split("\n")) if identity in own]
+    merged = refs.read_identities(reader, "--no-merges", "--topo-order", "--reverse", f"{reflog[-1].commit}..{fork}")
+    return [commit for commit, identity in merged.items() if identity in own]
 
 
 def find_reverted_commits(reader: GitReader, head: str, commits: Sequence[str]) -> list[str]:
@@ -268,9 +333,15 @@ def _find_newest_commit_copied_to_target(
     if not messages:
         return ""
     may_hold_all = changed[tip] and changed[tip] <= patches.read_changed_paths(reader, [(fork, head)], paths)[0]
-    if may_hold_all and patches.read_patch(reader, fork, head, paths).includes_all_edits_of(
-        patches.read_patch(reader, fork, tip)
-    ):
+    held = patches.read_patch(reader, fork, head, paths)
+
+    def takes_back_held_work(commit: str) -> bool:
+        """Return whether the target has an edit that the branch made, and had undone again by `commit`."""
+        *earlier, work = patches.read_patches(reader, [(fork, item) for item in recent[: recent.index(commit) + 1]])
+        return any(held.shares_edit_with(patch, unless_in=work) for patch in earlier)
+
+    holds_all = may_hold_all and held.includes_all_edits_of(patches.read_patch(reader, fork, tip))
+    if holds_all and not takes_back_held_work(tip):
         return tip
     recorded = reader.read_output_text("for-each-ref", "--format=%(refname:lstrip=3) %(objectname)", SERVER_MERGE_REFS)
     known_squashes = {**dict(re.findall(r"(\w+) (\w+)", recorded)), **known_squashes}
@@ -281,8 +352,10 @@ def _find_newest_commit_copied_to_target(
     for arrival in _find_squashed_or_rebased_tips(reader, fork, changed, squashes, is_whole_branch=recent == commits):
         work, last_copy = patches.read_patch(reader, fork, arrival.tip), arrival.copies[0]
         named = _parse_reverted_commit_ids(_read_commit_messages(reader, last_copy, head, paths))
-        if not any(copy.startswith(named) for copy in arrival.copies) and not _find_reverted_files(
-            reader, work, last_copy, head, paths
+        if not (
+            any(copy.startswith(named) for copy in arrival.copies)
+            or _find_reverted_files(reader, work, last_copy, head, paths)
+            or takes_back_held_work(arrival.tip)
         ):
             return arrival.tip
     return ""

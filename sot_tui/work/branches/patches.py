@@ -50,6 +50,13 @@ class Patch:
             for names, sections in other.files.items()
         )
 
+    def shares_edit_with(self, other: Patch, *, unless_in: Patch) -> bool:
+        """Return whether this patch and `other` make the same edit, and `unless_in` does not."""
+        return any(
+            set(self.list_edits(names)).intersection(other.list_edits(names)).difference(unless_in.list_edits(names))
+            for names in self.files.keys() & other.files.keys()
+        )
+
     def list_files_reverted_by(self, later: Patch) -> list[frozenset[bytes]]:
         """Return the files in which `later` reverses every edit of this patch."""
         return [

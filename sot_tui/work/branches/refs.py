@@ -7,11 +7,14 @@ import re
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.work.timed_process import GitReader
 
 HEADS, REMOTES = "refs/heads/", "refs/remotes/"
 _SHARED_REMOTES = ("origin", "upstream")
 """The remotes whose branch of the same name counts as a copy. Others may be forks or deployments."""
+_COMMIT_ACTIONS = ("commit:", "commit (amend)", "commit (cherry-pick)", "cherry-pick", "revert", "am:")
 _RENAME = re.compile(r"Branch: renamed refs/heads/(\S+) to refs/heads/(\S+)")
 
 
@@ -95,6 +98,26 @@ def read_reflog(reader: GitReader, ref: str, git_folder: str = "") -> list[Reflo
     )
     entries = re.findall(r"(?m)^(\w+) \S+@\{(\d+)\} (\S+) (.*)$", output)
     return [ReflogEntry(commit, int(at), identity, action) for commit, at, identity, action in entries]
+
+
+def list_identities_of_commits_made(reflog: Sequence[ReflogEntry]) -> set[str]:
+    return {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
+
+
+def read_identities(reader: GitReader, *revisions: str) -> dict[str, str]:
+    """Return the identity, as in `ReflogEntry`, of each commit that `git rev-list` selects."""
+    log = reader.read_output_text("rev-list", "--format=>%H %at%f", *revisions, "--")
+    return dict(re.findall(r"(?m)^>(\w+) (.*)$", log))
+
+
+def select_commits_made_on_branch(reader: GitReader, branch: str, commits: Sequence[str]) -> list[str] | None:
+    """Return those of `commits` that were made on `branch`, even if rebased since. None if it has no reflog."""
+    if not commits:
+        return []
+    if not (reflog := read_reflog(reader, HEADS + branch) if branch else []):
+        return None
+    made = list_identities_of_commits_made(reflog)
+    return [commit for commit, identity in read_identities(reader, "--no-walk", *commits).items() if identity in made]
 
 
 def find_name_after_branch_rename(reader: GitReader, old_name: str) -> str:

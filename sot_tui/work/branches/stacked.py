@@ -1,25 +1,28 @@
-"""The refs that let a branch be stacked on another worktree's uncommitted files.
+"""Records what has landed, and tells a stacked branch's own commits from those that it only started from.
 
-Such a branch starts from a *snapshot*: a commit of those files that is on no branch of their owner. The owner commits
-them later, perhaps edited, so git cannot tell that the two commits are the same work. These refs say so.
+A branch can start from a *snapshot*: a commit of another worktree's uncommitted files that is on no branch of their
+owner. The owner commits them later, perhaps edited, so git cannot tell that the two commits are the same work. Nor can
+it after a squash or a rebase. These refs say so.
 """
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git
+from sot_tui.base.text import sanitize_line
+from sot_tui.work import git, worktrees
 from sot_tui.work.branches import refs
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Mapping, Sequence
 
 SNAPSHOT_REFS = "refs/sot-tui/stacked"
 """`BRANCH/COMMIT` below it is a snapshot of the files in that branch's worktree."""
 LANDED_REFS = "refs/sot-tui/landed"
 """`COMMIT` below it points at the result of the merge that stands in for that commit."""
-_SUBJECT = "Uncommitted work of "
 
 
 class StackRecords(NamedTuple):
@@ -28,13 +31,13 @@ class StackRecords(NamedTuple):
     landings: dict[str, str]
 
 
-def create_snapshot(folder: str, branch: str, head: str, tree: str) -> str:
+def create_snapshot(folder: str, head: str, tree: str) -> str:
     """Return a commit of `tree` on `head`, the same one each time. No ref moves and no hook runs."""
     date = git.read_output(folder, "log", "-1", "--no-show-signature", "--format=@%ct +0000", head, "--")
     environ = {**git.PLACEHOLDER_IDENTITY, "GIT_AUTHOR_DATE": date, "GIT_COMMITTER_DATE": date}
-    return git.read_output(
-        folder, "commit-tree", "--no-gpg-sign", "-m", _SUBJECT + branch, "-p", head, tree, extra_env=environ
-    )
+    names = [sanitize_line(os.path.basename(name)) for name in _list_changed_files(folder, head, tree)]
+    subject = f"Update {worktrees.join_names_with_limit(names, 3)}"  # a follower's pull request shows it
+    return git.read_output(folder, "commit-tree", "--no-gpg-sign", "-m", subject, "-p", head, tree, extra_env=environ)
 
 
 def prepare_stacking(folder: str, branch: str, commit: str) -> None:
@@ -44,13 +47,16 @@ def prepare_stacking(folder: str, branch: str, commit: str) -> None:
         raise RefusedError(f"the checked work of {branch} is not in this repository; nothing was made")
     if not git.run(folder, "show-ref", "--verify", refs.HEADS + branch).ok:
         raise RefusedError(f"there is no branch {branch} to start from; nothing was made")
-    if git.read_output(folder, "log", "-1", "--no-show-signature", "--format=%s", commit, "--") == _SUBJECT + branch:
+    committer = git.read_output(folder, "log", "-1", "--no-show-signature", "--format=%ce", commit, "--")
+    is_on_branch = refs.is_ancestor(GitReader(folder), commit, refs.HEADS + branch)
+    if committer == git.PLACEHOLDER_IDENTITY["GIT_COMMITTER_EMAIL"] and not is_on_branch:
         git.read_output(folder, "update-ref", f"{SNAPSHOT_REFS}/{branch}/{commit}", commit)
 
 
-def read_records(reader: GitReader) -> StackRecords:
-    records = StackRecords({}, {})
-    listing = reader.read_output_text("for-each-ref", "--format=%(objectname) %(refname)", SNAPSHOT_REFS, LANDED_REFS)
+def read_records(reader: GitReader, commits: Sequence[str] = ()) -> StackRecords:
+    """Read all snapshots, and the landings of `commits`."""
+    records, patterns = StackRecords({}, {}), (f"{LANDED_REFS}/{commit}" for commit in commits)
+    listing = reader.read_output_text("for-each-ref", "--format=%(objectname) %(refname)", SNAPSHOT_REFS, *patterns)
     for line in filter(None, listing.split("\n")):
         commit, _, ref = line.partition(" ")
         prefix, _, name = ref.rpartition("/")
@@ -62,15 +68,17 @@ def read_records(reader: GitReader) -> StackRecords:
 
 
 def holds_any_file(folder: str, snapshot: str, names: Collection[str]) -> bool:
-    changed = git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", f"{snapshot}^", snapshot)
-    return not set(changed).isdisjoint(names)
+    return bool(names) and not set(_list_changed_files(folder, f"{snapshot}^", snapshot)).isdisjoint(names)
+
+
+def _list_changed_files(folder: str, old: str, new: str) -> list[str]:
+    return git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", old, new)
 
 
 def list_superseded_snapshots(folder: str, branch: str, left_out: Collection[str]) -> list[str]:
     """List the snapshots of a branch that its merge replaces, given the uncommitted files that the merge leaves out."""
     reader = GitReader(folder)
-    records = read_records(reader)
-    snapshots = [commit for commit, owner in records.owners.items() if owner == branch]
+    snapshots = [commit for commit, owner in read_records(reader).owners.items() if owner == branch]
     if not snapshots:
         return []
     # An earlier branch may have had the same name.
@@ -82,11 +90,25 @@ def list_superseded_snapshots(folder: str, branch: str, left_out: Collection[str
     ]
 
 
-def record_landing(folder: str, commits: Collection[str], result: str) -> None:
-    """Record that `result` stands in for `commits`. It has no effect on a branch that does not contain `result`."""
-    if commits:
-        reader = GitReader(folder)
-        earlier = read_records(reader).landings
-        new = [item for item in commits if item not in earlier or not refs.is_ancestor(reader, earlier[item], result)]
-        updates = "".join(f"update {LANDED_REFS}/{commit} {result}\n" for commit in new)
+def list_dropped_commits(reader: GitReader, parent: refs.BranchRefs, branch: str, head: str, start: str) -> list[str]:
+    """List the commits that `branch` has from its parent, and that the parent has dropped, amended or rebased since.
+
+    `start` is where the branch began. It stands in for the parent's reflog once that has expired.
+    """
+    reflog = refs.read_reflog(reader, refs.HEADS + parent.name)
+    is_complete = bool(reflog) and reflog[-1].action.startswith("branch: Created")
+    tips = {entry.commit for entry in reflog} | ({start} if start and not is_complete else set())
+    former = "\n".join((*tips, f"^{parent.commit}")).encode()
+    gone = reader.read_output_bytes("rev-list", "--ignore-missing", "--stdin", stdin=former).decode().split()
+    inherited = set(reader.read_output_text("rev-list", head, "--not", parent.commit, "--").split() if gone else ())
+    shared = [commit for commit in gone if commit in inherited]
+    # The parent has had the branch's own commits if a merge into it was undone.
+    own = refs.select_commits_made_on_branch(reader, branch, shared) or ()
+    return [commit for commit in shared if commit not in own]
+
+
+def record_landings(folder: str, results: Mapping[str, str]) -> None:
+    """Record the commit that stands in for each key. A record has no effect on a branch that lacks that commit."""
+    if results:
+        updates = "".join(f"update {LANDED_REFS}/{commit} {result}\n" for commit, result in results.items())
         git.read_output(folder, "update-ref", "--stdin", stdin_data=updates.encode())

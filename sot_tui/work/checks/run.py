@@ -17,8 +17,10 @@ from sot_tui.work.branches import stacked
 from sot_tui.work.checks import inputs
 from sot_tui.work.checks.changed_tests import find_changed_tests
 from sot_tui.work.checks.values import CheckInputs, CheckReport
-from sot_tui.work.merge import build, locking, passed_trees, plan as plans, prompts, uncommitted, wording
+from sot_tui.work.conflict_forecast import MAX_LISTED_PATHS
+from sot_tui.work.merge import locking, passed_trees, plan as plans, prompts, uncommitted, wording, workbench
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.work.merge.dry_run import TrialMergeResult
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
@@ -55,6 +57,7 @@ class TurnCheck:
         self._details = earlier._replace(inputs=CheckInputs(), command="", work_tree="")
         self._output, self._deadline, self._is_on_base = b"", float("inf"), False
         self._commands: dict[MergeStage, str] = {}
+        self._conflict = self._conflict_prompt = ""
 
     def run(self, *, reuse_pass: bool) -> CheckReport:
         """Return the result. Its state is still CHECKING if it was cancelled or gave way to a merge."""
@@ -83,12 +86,19 @@ class TurnCheck:
             return None
         plan = plans.plan_merge(self._context.home, top, occupants, clean=False)
         tree = committed = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
-        if plan.uncommitted_files and (tree := uncommitted.write_tree(top, plan.uncommitted_files)) != committed:
-            commit = stacked.create_snapshot(top, work_tree.branch, commit, tree)
-            plan = plans.plan_merge_of_committed_work(work_tree._replace(base=plan.target, head=commit), occupants)
-        self._check = self._check._replace(commit=commit)
+        if (names := plan.uncommitted_files) and (tree := uncommitted.write_tree(top, names)) != committed:
+            commit = stacked.create_snapshot(top, commit, tree)
+            plan = plans.plan_merge_of_committed_work(plan.work_tree._replace(head=commit), occupants)
+        self._check = self._check._replace(commit=commit, conflicts=plan.result.conflicts[:MAX_LISTED_PATHS])
         self._details = self._details._replace(work_tree=tree, command=plan.settings.check)
-        return plan if plan.changes or not plan.result.tree else None
+        if conflicts := plan.result.conflicts:
+            self._conflict = f"{wording.describe_conflict(plan, conflicts)}, so it was checked alone"
+            asked = plan._replace(uncommitted_files=names)
+            self._conflict_prompt = prompts.build_resolve_conflicts_prompt(asked, conflicts, plan.default_method)
+        if conflicts or plan.result.lock_files:  # a conflict is no failure, and must not hide one
+            commits = plan.commits._replace(start=plan.commits.fork, behind=0)
+            return plan._replace(commits=commits, result=TrialMergeResult(tree))
+        return plan if plan.changes else None
 
     def _check_plan(self, plan: MergePlan) -> CheckReport:
         top, tree, base = plan.source.path, plan.result.tree, plan.commits.start
@@ -96,9 +106,6 @@ class TurnCheck:
             raise RefusedError(f"The project has no check; {HOW_TO_ANSWER}")
         if name := inputs.find_unapproved_command(plan.common, plan.settings):
             raise RefusedError(f"The project's {name} command is not approved; {HOW_TO_ANSWER}")
-        if not tree:
-            prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, plans.MERGE)
-            return self._report(CheckState.FAILED, wording.describe_conflict(plan, plan.result.conflicts), prompt)
         if any(plan.defects):
             prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
             return self._report(CheckState.FAILED, wording.describe_merge_result_defects(plan, plan.defects), prompt)
@@ -107,7 +114,7 @@ class TurnCheck:
             self._commands = {MergeStage.SETUP: plan.settings.setup, MergeStage.CHECK: plan.settings.check}
             self._start_timer()
             try:
-                build.check_predicted_result(self._context, plan)
+                workbench.check_predicted_result(self._context, plan)
             except MergeStoppedError as stopped:
                 return self._report_failure(plan, stopped.result)
             passed_trees.record_pass(plan, tree)
@@ -139,6 +146,9 @@ class TurnCheck:
 
     def _report(self, state: CheckState, message: str, prompt: str = "", summary: str = "") -> CheckReport:
         summary = "" if state is CheckState.PASSED else sanitize_line(summary or message, _SUMMARY_CHARS)
+        if state in {CheckState.PASSED, CheckState.FAILED}:
+            message = ". ".join(filter(None, (message, self._conflict)))
+            prompt = "\n\n".join(filter(None, (self._conflict_prompt, prompt)))
         return CheckReport(
             self._check._replace(state=state, summary=summary),
             self._details._replace(

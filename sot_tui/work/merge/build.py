@@ -1,84 +1,39 @@
-"""Builds a merge, squash or rebase in the scratch worktree, and runs the project's set-up and check commands on it."""
+"""Builds one merge, squash or rebase in the scratch worktree, with git's hooks and settings."""
 
 from __future__ import annotations
 
-from contextlib import contextmanager
-
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
-from sot_tui.work.merge import hooks, inspection, locking, messages, passed_trees, prompts, wording
-from sot_tui.work.merge.checking import ScratchCommands
-from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.work.merge import dry_run, hooks, inspection, messages, prompts, wording
+from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.merge.plan import MERGE, REBASE, SQUASH
-from sot_tui.work.merge.scratch import ScratchWorktree
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Sequence
 
-    from sot_tui.work.merge.context import CommandExitAndOutput, MergeContext
+    from sot_tui.work.merge.context import CommandExitAndOutput
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
+    from sot_tui.work.merge.scratch import ScratchWorktree
 
 
 class BuiltMergeCommit(NamedTuple):
-    """The commit that a merge has built and checked. The target branch can be moved to it."""
+    """The commit that a merge has built. It is in the user's repository, but on no branch."""
 
     commit: str
     """The target's own commit if the branch changes nothing."""
+    tree: str
     changes: Sequence[inspection.ChangedPath]
     used_rerere: bool = False
-    reused_check: bool = False
 
 
-def build_and_check_merge_commit(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltMergeCommit:
-    """Build and check the merge commit, and copy it into the user's repository without moving any branch.
-
-    Raises MergeStoppedError if the merge must not go ahead. The caller holds the repository's merge lock.
-    """
-    has_check = bool(options.check and plan.settings.check)
-    if _is_plain_fast_forward(plan, options) and (not has_check or passed_trees.has_passed(plan, plan.result.tree)):
-        return BuiltMergeCommit(plan.source.head, plan.changes, reused_check=has_check)
-    return _MergeCommitBuilder(context, plan, options).build_and_check()
-
-
-def _is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
+def is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether the result is certain to be the branch's own tip, so that nothing needs to be built."""
     has_rules = plan.configured_git_merge_options or {"merge.verifysignatures", "pull.twohead"}.intersection(
         plan.config
     )
-    return options.method == MERGE and not (
-        plan.will_create_merge_or_squash_commit(options) or has_rules or plan.is_in_place or plan.commits.above_snapshot
+    return plan.choose_method(options) == MERGE and not (
+        plan.will_create_merge_or_squash_commit(options) or has_rules or plan.is_in_place or plan.commits.earlier_tips
     )
-
-
-def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
-    """Run the project's set-up and check on one commit in the scratch worktree. Raises MergeStoppedError on failure."""
-    if plan.settings.check:
-        with locking.lock_repository(context, plan.common):
-            commits = plan.commits._replace(start=commit)
-            on_branch = plan._replace(
-                target=plan.source.branch, commits=commits, source=plan.source._replace(head=commit)
-            )
-            _check_start_commit(context, on_branch, (plan.target, plan.commits.fork))
-
-
-def check_predicted_result(context: MergeContext, plan: MergePlan) -> None:
-    """Run the set-up and the check on the tree that a plan predicts, without hooks. The caller holds the merge lock."""
-    commit, base = plan.source.head, plan.commits.start
-    if git.read_output(plan.source.path, "rev-parse", f"{commit}^{{tree}}") != plan.result.tree:
-        args = ("commit-tree", "-m", f"Merge {plan.source.branch}", "-p", base, "-p", commit, plan.result.tree)
-        commit = git.read_output(plan.source.path, *args, extra_env=git.PLACEHOLDER_IDENTITY)
-    _check_start_commit(context, plan._replace(commits=plan.commits._replace(start=commit)), (plan.target, base))
-
-
-def _check_start_commit(context: MergeContext, plan: MergePlan, base: tuple[str, str]) -> None:
-    scratch = ScratchWorktree(context, plan)
-    scratch.check_out_target_branch()
-    commands = ScratchCommands(context, plan, scratch, base)
-    try:
-        commands.set_up()
-        commands.check()
-    finally:
-        commands.close()
 
 
 def build_commit_refused_error(
@@ -98,107 +53,121 @@ def build_commit_refused_error(
     return MergeStoppedError(MergeFailureReason.REJECTED, message, output=outcome.output)
 
 
-class _MergeCommitBuilder:
-    def __init__(self, context: MergeContext, plan: MergePlan, options: MergeOptions) -> None:
-        self._context, self._plan, self._options = context, plan, options
-        self._scratch = ScratchWorktree(context, plan)
-        self._commands = ScratchCommands(context, plan, self._scratch, (plan.target, plan.commits.start))
+class MergeCommitBuilder:
+    """Builds a plan's commit in a scratch worktree that is at the plan's start. Failures raise MergeStoppedError."""
+
+    def __init__(self, scratch: ScratchWorktree, plan: MergePlan, options: MergeOptions) -> None:
+        self._scratch, self._plan, self._options = scratch, plan, options
         self._runs_hooks = bool(plan.hooks_to_run(options))
         self._no_verify = () if options.hooks else ("--no-verify",)
         self._used_rerere = False
 
-    def build_and_check(self) -> BuiltMergeCommit:
-        try:
-            return self._build_and_check()
-        finally:
-            self._commands.close()
-
-    def _build_and_check(self) -> BuiltMergeCommit:
-        context, plan, scratch = self._context, self._plan, self._scratch
-        context.begin_stage(MergeStage.BUILDING)
-        scratch.check_out_target_branch()
-        set_up_tree = self._run_setup_command_for_hooks() if self._runs_hooks else ""
-        if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
-            scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
-            set_up_tree = ""
+    def build(self) -> BuiltMergeCommit:
+        plan, scratch = self._plan, self._scratch
         if plan.is_in_place:
-            self._commit_predicted_tree()
+            self._stage_predicted_tree()
+            self._run_git_commit("--file", scratch.write_message_file(self._options.commit_message))
         else:
-            {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._create_merge_commit)()
+            steps = {SQUASH: self._squash, REBASE: self._rebase}
+            steps.get(plan.choose_method(self._options), self._create_merge_commit)()
         commit, tree = scratch.read_git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
         if commit == plan.commits.start:
-            return BuiltMergeCommit(plan.onto, ())
+            return BuiltMergeCommit(plan.onto, tree, ())
         if commit != plan.source.head:
             scratch.copy_objects_to_repository(commit)
         changes = plan.changes if tree == plan.result.tree else self._validate_unpredicted_merge_commit(commit)
-        if self._options.check and plan.settings.check:
-            if passed_trees.has_passed(plan, tree):
-                return BuiltMergeCommit(commit, changes, self._used_rerere, reused_check=True)
-            if self._runs_hooks:  # they may have edited files without committing them
-                scratch.restore_files(keep_untracked=set_up_tree == tree)
-            if set_up_tree != tree:
-                self._commands.set_up()
-            self._commands.check()
-        return BuiltMergeCommit(commit, changes, self._used_rerere)
+        return BuiltMergeCommit(commit, tree, changes, self._used_rerere)
 
-    def _run_setup_command_for_hooks(self) -> str:
-        """Run the project's set-up command in the scratch worktree, so that git hooks find the tools they need.
-
-        The command runs on the files that the merge is predicted to produce. Returns the git tree id of those files, or
-        "" if there is no set-up command or no prediction.
-        """
-        plan, scratch = self._plan, self._scratch
-        if not plan.settings.setup:
-            scratch.add_ignored_files_and_submodules()
-            return ""
-        scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
-        self._commands.set_up()
-        scratch.run_git_without_hooks("reset", "--quiet", "--hard")
-        self._context.begin_stage(MergeStage.BUILDING)
-        return plan.result.tree
-
-    def _commit_predicted_tree(self) -> None:
+    def _stage_predicted_tree(self) -> None:
         self._scratch.run_git_without_hooks("read-tree", "--reset", "-u", self._plan.result.tree)
-        self._run_git_commit("--file", self._scratch.write_message_file(self._options.commit_message))
 
     def _create_merge_commit(self) -> None:
-        if self._plan.leaves_out_snapshot:
-            self._replay_commits()
-            if self._scratch.read_git_output("rev-parse", self._plan.source.branch) == self._plan.commits.start:
+        plan, scratch, options = self._plan, self._scratch, self._options
+        if is_replayed := plan.replays_commits(options):
+            if not self._replay_commits():
+                self._squash()
                 return
-        message = self._options.message
-        args = ("--no-ff", "--file", self._scratch.write_message_file(message)) if message else ()
-        with self._treat_earlier_squashes_as_merges():
-            self._run_git_merge(*args)
-            # A recorded resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
-            if self._scratch.read_git_output("rev-parse", "HEAD") == self._plan.commits.start:
-                self._run_git_commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
+            if scratch.read_git_output("rev-parse", plan.source.branch) == plan.commits.start:
+                return
+        args: tuple[str, ...] = ()
+        if plan.will_create_merge_or_squash_commit(options):
+            message = options.message or messages.default_merge_message(plan, options)
+            is_squash_option = "--squash" in plan.configured_git_merge_options and not options.message
+            args = () if is_squash_option else ("--no-ff", "--file", scratch.write_message_file(message))
+        self._merge_branch(*args, use_prediction=not is_replayed)
+        # A resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
+        if scratch.read_git_output("rev-parse", "HEAD") == plan.commits.start:
+            self._run_git_commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
 
     def _squash(self) -> None:
         plan, scratch = self._plan, self._scratch
-        with self._treat_earlier_squashes_as_merges():
-            self._run_git_merge("--squash", "--ff")  # `merge.ff` is about merge commits, yet git would refuse over it
+        self._merge_branch("--squash", "--ff")  # `merge.ff` is about merge commits, yet git would refuse over it
         if scratch.read_git_output("diff-index", "--cached", "--name-only", "--ignore-submodules=none", "HEAD", "--"):
-            message = messages.add_squash_trailer(plan, self._options.message or messages.default_squash_message(plan))
-            self._run_git_commit("--file", scratch.write_message_file(message))
+            message = self._options.message or messages.default_squash_message(plan, self._options)
+            self._run_git_commit("--file", scratch.write_message_file(messages.add_squash_trailer(plan, message)))
+
+    def _merge_branch(self, *args: str, use_prediction: bool = True) -> None:
+        if use_prediction and self._plan.result.differs_from_git and self._plan.result.tree:
+            self._run_git_merge(*args, "--no-commit", "--strategy=ours")
+            self._stage_predicted_tree()
+        else:
+            self._run_git_merge(*args)
 
     def _rebase(self) -> None:
-        self._replay_commits()
+        if not self._replay_commits():
+            message = f"The commits of {self._plan.source.branch} conflict when replayed one by one. Merge or squash"
+            prompt = prompts.build_resolve_conflicts_prompt(self._plan, (), REBASE)
+            raise MergeStoppedError(MergeFailureReason.CONFLICT, message, prompt)
         self._run_git_merge("--ff-only", "--no-squash")
 
-    def _replay_commits(self) -> None:
-        plan = self._plan
-        with self._treat_earlier_squashes_as_merges():
-            outcome = self._run_git("rebase", "--quiet", *self._no_verify, plan.target, plan.source.branch)
-            stops = set()
-            while outcome.code:
-                stop = git.read_output_or_empty(self._scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
-                if stop in stops:
-                    raise self._build_commit_refused_error(outcome)
-                stops.add(stop)
+    def _replay_commits(self) -> bool:
+        """Copy the branch's commits onto the target. Return False if one conflicts although the whole branch fits."""
+        plan, scratch = self._plan, self._scratch
+        try:
+            self._run_git_rebase()
+        except MergeStoppedError as stopped:
+            if stopped.result.failure is not MergeFailureReason.CONFLICT or not plan.result.tree:
+                raise
+            scratch.run_git_without_hooks("rebase", "--abort")
+            scratch.run_git_without_hooks("switch", "--quiet", plan.target)
+            return False
+        # Git may have merged a changelog without a conflict, and still wrongly.
+        if self._stage_resolved_files(plan.result.resolved_files):
+            is_empty = scratch.read_git_output("rev-parse", "HEAD") == plan.commits.start
+            reuse = ("--reuse-message", plan.source.head) if is_empty else ("--amend", "--no-edit")
+            self._run_git_commit(*reuse, "--no-verify")
+        scratch.run_git_without_hooks("switch", "--quiet", plan.target)
+        return True
+
+    def _run_git_rebase(self) -> None:
+        plan, stops = self._plan, set()
+        upstream, start = [plan.target], plan.commits.start
+        if earlier := plan.commits.earlier_tips:
+            upstream = ["--onto", plan.target, dry_run.commit_tree(plan.source.path, start, start, *earlier)]
+        outcome = self._run_git(
+            "rebase", "--quiet", "--reapply-cherry-picks", *self._no_verify, *upstream, plan.source.branch
+        )
+        while outcome.code:
+            stop = git.read_output_or_empty(self._scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
+            if stop in stops:
+                raise self._build_commit_refused_error(outcome)
+            stops.add(stop)
+            if (unmerged := self._list_unmerged_files()) and set(unmerged) <= set(plan.result.resolved_files):
+                self._stage_resolved_files(unmerged)
+            else:
                 self._stage_rerere_resolutions(outcome)
-                outcome = self._run_git("rebase", "--continue")
-        self._scratch.run_git_without_hooks("switch", "--quiet", plan.target)
+            outcome = self._run_git("rebase", "--continue")
+
+    def _stage_resolved_files(self, paths: Sequence[str]) -> bool:
+        """Take these files from the predicted tree, and return whether anything is staged then."""
+        if not (paths and (tree := self._plan.result.tree)):
+            return False
+        self._scratch.run_git_without_hooks("--literal-pathspecs", "checkout", tree, "--", *paths)
+        return bool(self._scratch.read_git_output("diff-index", "--cached", "--name-only", "HEAD", "--"))
+
+    def _list_unmerged_files(self) -> tuple[str, ...]:
+        stages = filter(None, self._scratch.read_git_output("ls-files", "--unmerged", "-z").split("\0"))
+        return tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
 
     def _run_git_merge(self, *args: str) -> None:
         common = ("--quiet", "--no-stat", "--no-edit", *self._no_verify)
@@ -212,30 +181,12 @@ class _MergeCommitBuilder:
     def _run_git(self, *args: str) -> CommandExitAndOutput:
         return self._scratch.run_git_with_hooks(*args, show_output=self._runs_hooks)
 
-    @contextmanager
-    def _treat_earlier_squashes_as_merges(self) -> Iterator[None]:
-        """Temporarily make git treat earlier squash merges of this branch as real merges.
-
-        Otherwise the branch could conflict with its own squashed work in the target branch.
-        """
-        plan, scratch = self._plan, self._scratch
-        if plan.commits.earlier_tips:
-            parents = scratch.read_git_output("rev-parse", f"{plan.commits.start}^@").split()
-            scratch.read_git_output(
-                "replace", "--force", "--graft", plan.commits.start, *parents, *plan.commits.earlier_tips
-            )
-        yield
-        if plan.commits.earlier_tips:
-            scratch.read_git_output("replace", "--delete", plan.commits.start)
-
     def _stage_rerere_resolutions(self, outcome: CommandExitAndOutput) -> None:
         """Stage the conflicts that rerere resolved, after a git command has failed.
 
         Raises MergeStoppedError if conflicts remain, or if git failed for another reason.
         """
-        plan, scratch = self._plan, self._scratch
-        stages = filter(None, scratch.read_git_output("ls-files", "--unmerged", "-z").split("\0"))
-        unmerged = tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
+        plan, scratch, unmerged = self._plan, self._scratch, self._list_unmerged_files()
         if hooks.read_failed_hook_name(scratch.hooks_folder):
             raise self._build_commit_refused_error(outcome)
         had_conflicts = unmerged or scratch.read_git_output("ls-files", "--resolve-undo")  # rerere may have staged them
@@ -273,7 +224,7 @@ class _MergeCommitBuilder:
                 prompts.build_fix_defects_prompt(plan, defects),
             )
         if (
-            self._options.method == REBASE
+            plan.choose_method(self._options) == REBASE
             and plan.result.tree
             and git.read_output(top, "rev-list", "--merges", "-n1", f"{plan.commits.start}..{plan.source.head}", "--")
         ):

@@ -19,7 +19,6 @@ from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.work.merge.context import MergeContext
-    from sot_tui.work.merge.plan import MergePlan
     from sot_tui.work.merge.scratch import ScratchWorktree
 
 _COMMAND_NOT_FOUND = 127
@@ -27,28 +26,29 @@ _SETUP, _CHECK = MergeFailureReason.SETUP, MergeFailureReason.CHECK
 
 
 class ScratchCommands:
-    """The project's commands for one merge. A failure raises MergeStoppedError. Always call `close` at the end."""
+    """The project's commands for the scratch worktree's plan. A failure raises MergeStoppedError. Always `close` it.
 
-    def __init__(self, context: MergeContext, plan: MergePlan, scratch: ScratchWorktree, base: tuple[str, str]) -> None:
-        """`base` is the name and the commit of what is tried without the agent's work after a failure."""
-        self._context, self._plan, self._scratch = context, plan, scratch
-        self._base_name, self._base_commit = base
-        self._commands = {_SETUP: plan.settings.setup, _CHECK: plan.settings.check}
+    `base` is the name and the commit of what is tried without the agent's work after a failure, if anything.
+    """
+
+    def __init__(self, context: MergeContext, scratch: ScratchWorktree) -> None:
+        self._context, self._scratch = context, scratch
+        self._commands = {_SETUP: scratch.plan.settings.setup, _CHECK: scratch.plan.settings.check}
         self._needs_teardown = self._is_on_base = False
 
-    def set_up(self) -> None:
-        if self._plan.settings.setup:
+    def set_up(self, base: tuple[str, str] | None) -> None:
+        if self._commands[_SETUP]:
             self._context.begin_stage(MergeStage.SETUP)
         if (outcome := self._run_setup()).code:
-            raise self._explain_failure(_SETUP, outcome)
+            raise self._explain_failure(_SETUP, outcome, base)
 
-    def check(self) -> None:
+    def check(self, base: tuple[str, str] | None) -> None:
         self._context.begin_stage(MergeStage.CHECK)
         self._refuse_foreign_code()
         outcome = self._run(_CHECK)
         self._refuse_foreign_code()  # the check may have linked packages itself
         if outcome.code:
-            raise self._explain_failure(_CHECK, outcome)
+            raise self._explain_failure(_CHECK, outcome, base)
 
     def close(self) -> None:
         self._tear_down()
@@ -56,14 +56,14 @@ class ScratchCommands:
 
     def _tear_down(self) -> None:
         """Undo what the set-up started, so that it can run again. A failure is only reported."""
-        plan, scratch, command = self._plan, self._scratch, self._plan.settings.teardown
+        plan, scratch, command = self._scratch.plan, self._scratch, self._scratch.plan.settings.teardown
         if self._needs_teardown and command and teardown.may_run(plan.checkout, command, plan.consent.teardown):
             self._needs_teardown = False
             if failure := teardown.run_teardown(scratch.path, command, scratch.command_environ):
                 self._context.on_output(os.fsencode(f"\nThe {failure}\n"))
 
     def _run_setup(self) -> CommandExitAndOutput:
-        settings, scratch = self._plan.settings, self._scratch
+        settings, scratch = self._scratch.plan.settings, self._scratch
         self._tear_down()
         scratch.add_ignored_files_and_submodules()
         if not settings.setup:
@@ -83,7 +83,7 @@ class ScratchCommands:
         self._needs_teardown = True
         argv, environ = prepare_command(command, scratch.command_environ, scratch.path)
         # A server that the set-up starts is for the check, if a teardown will stop it.
-        serves_check = step is _SETUP and bool(self._plan.settings.teardown)
+        serves_check = step is _SETUP and bool(self._scratch.plan.settings.teardown)
         return run_cancellable_command(
             self._context, argv, scratch.path, environ, show_output=not self._is_on_base, stop_children=not serves_check
         )
@@ -93,16 +93,18 @@ class ScratchCommands:
         if cause := isolation.find_foreign_code(scratch.working_copy, self._commands[_CHECK], scratch.command_environ):
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The check was refused: {cause}")
 
-    def _explain_failure(self, step: MergeFailureReason, outcome: CommandExitAndOutput) -> MergeStoppedError:
-        plan, message = self._plan, f"The {step.value} failed (exit {outcome.code})"
+    def _explain_failure(
+        self, step: MergeFailureReason, outcome: CommandExitAndOutput, base: tuple[str, str] | None
+    ) -> MergeStoppedError:
+        plan, message = self._scratch.plan, f"The {step.value} failed (exit {outcome.code})"
         missing, left_out = self._list_missing_ignored_paths(), plan.files_left_out
         ran_without = ""
         if count := len(left_out):
             ran_without = (
                 f". It ran without {count:,} uncommitted file{'s' * (count > 1)}: {join_names_with_limit(left_out, 3)}"
             )
-        if self._fails_on_base(step):
-            message += f", and also fails on {self._base_name} alone{self._describe_what_is_missing(missing, outcome)}"
+        if base and self._fails_on_base(step, base[1]):
+            message += f", and also fails on {base[0]} alone{self._describe_what_is_missing(missing, outcome)}"
             step, prompt = MergeFailureReason.PROJECT, ""
         else:
             message += self._describe_what_is_missing(list(filter(question.is_local_settings_file, missing)), outcome)
@@ -112,11 +114,11 @@ class ScratchCommands:
         error.result = error.result._replace(ran_without_files=bool(left_out))
         return error
 
-    def _fails_on_base(self, step: MergeFailureReason) -> bool:
+    def _fails_on_base(self, step: MergeFailureReason, commit: str) -> bool:
         self._context.begin_stage(MergeStage.BASE)
         self._tear_down()
         self._is_on_base, self._scratch.is_new = True, False
-        self._scratch.run_git_without_hooks("reset", "--quiet", "--hard", self._base_commit)
+        self._scratch.run_git_without_hooks("reset", "--quiet", "--hard", commit)
         self._scratch.restore_files()
         if self._run_setup().code:
             return step is _SETUP
@@ -124,7 +126,7 @@ class ScratchCommands:
 
     def _list_missing_ignored_paths(self) -> list[str]:
         """List what the user's checkout has and the scratch worktree lacks, with files such as `.env` first."""
-        paths = disposable.list_ignored_paths(self._plan.checkout)
+        paths = disposable.list_ignored_paths(self._scratch.plan.checkout)
         # A folder that ignores itself is listed file by file.
         whole = tuple(name.removesuffix(".gitignore") for name in paths if name.endswith("/.gitignore"))
         names = [*whole, *(name for name in paths if not name.startswith(whole))]
@@ -132,7 +134,7 @@ class ScratchCommands:
         return sorted(missing, key=lambda name: not question.is_local_settings_file(name))
 
     def _describe_what_is_missing(self, missing: list[str], outcome: CommandExitAndOutput) -> str:
-        text, plan = "", self._plan
+        text, plan = "", self._scratch.plan
         if files := [name for name in missing if not disposable.is_cache(plan.checkout, name)]:
             text += f". Ignored files that were not copied for it: {join_names_with_limit(files, 4)}"
         installed = [name for name in missing if name.endswith(("node_modules/", "venv/"))]

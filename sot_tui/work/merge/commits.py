@@ -2,10 +2,23 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light_typing import NamedTuple
+import re
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.branches import landed, refs
 from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from sot_tui.work.checkout import Checkout
+
+
+class OwnCommit(NamedTuple):
+    id: str
+    subject: str
+    is_merge: bool
 
 
 class CommitsToMerge(NamedTuple):
@@ -15,10 +28,10 @@ class CommitsToMerge(NamedTuple):
     """The target's commit, or a newer one of its remote copy that the branch is built on."""
     fork: str
     """Empty if the two have no common history."""
-    subjects: tuple[str, ...]
-    """The subjects of the branch's own commits that the target lacks, oldest first."""
+    own: tuple[OwnCommit, ...]
+    """The branch's own commits that the target lacks, oldest first."""
     earlier_tips: tuple[str, ...]
-    """Commits of the branch whose changes the target already has from a squash or rebase."""
+    """Commits of the branch that count as merged: squashed or rebased ones, and those that are not its work."""
     behind: int
     reverted: int
     """How many commits were merged before and then reverted in the target, without the branch knowing."""
@@ -26,45 +39,59 @@ class CommitsToMerge(NamedTuple):
     """Whether part of the branch is on the target's remote copy, to which the target cannot be fast-forwarded."""
     stacked_on: str = ""
     """The snapshot of the target's uncommitted files that the branch started from, unless the target has them now."""
-    above_snapshot: tuple[str, ...] = ()
-    """The ids of the branch's own commits, if its history has another branch's snapshot."""
-    has_merges: bool = False
-    """Whether one of `above_snapshot` is a merge commit."""
+    has_borrowed: bool = False
+    """This and `snapshots` are as in `BranchComparison`."""
+    snapshots: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def has_merges(self) -> bool:
+        return any(commit.is_merge for commit in self.own)
+
+    @property
+    def must_be_squashed(self) -> bool:
+        """Whether only a squash keeps another branch's snapshot or dropped commits out of the target's history."""
+        return bool(self.snapshots) or (self.has_borrowed and self.has_merges)
 
 
 def select_commits_to_merge(
-    folder: str, branch: str, tip: str, target: str, onto: str, *, is_current: bool
+    work_tree: Checkout, onto: str, *, is_current: bool, replaced: Collection[str] = ()
 ) -> CommitsToMerge:
-    """Select the commits of `branch` to merge onto the commit `onto`.
+    """Select a checkout's commits to merge onto the commit `onto`.
 
-    `is_current` says that `onto` is the present tip of the branch `target`. Otherwise it is the tip that `target` would
-    have after other planned merges.
+    `is_current` says that `onto` is the present tip of its base. Otherwise it is the tip that the base would have after
+    other planned merges, which stand in for the commits `replaced`.
     """
-    reader = GitReader(folder)
-    comparison = landed.compare_commit_with_target_branch(reader, target, tip, branch)
-    if not is_current and (not comparison.from_remote or refs.is_ancestor(reader, comparison.from_remote, onto)):
-        comparison = landed.compare_commit_with_target_branch(reader, onto, tip, branch)
+    reader, tip, target = GitReader(work_tree.top), work_tree.head, work_tree.base
+
+    def compare(other: str, branch: str = work_tree.branch) -> landed.BranchComparison:
+        return landed.compare_commit_with_target_branch(
+            reader, other, tip, branch, dropped=work_tree.dropped, replaced=replaced
+        )
+
+    remotes = () if is_current else refs.read_branch_refs(reader, target).remotes.values()
+    holds_remotes = not is_current and all(refs.is_ancestor(reader, remote, onto) for remote in remotes)
+    comparison = compare(onto if holds_remotes else target)
+    from_remote = comparison.from_remote
+    if not (is_current or holds_remotes) and (not from_remote or refs.is_ancestor(reader, from_remote, onto)):
+        comparison = compare(onto)
     start, needs_pull = onto, False
     if comparison.from_remote:
         needs_pull = not refs.is_ancestor(reader, onto, comparison.from_remote)
         start = onto if needs_pull else comparison.from_remote
     earlier = comparison.squashed
-    if earlier and comparison.unmerged:
-        earlier = landed.compare_commit_with_target_branch(reader, start, tip).squashed
+    if earlier and comparison.unmerged and refs.read_branch_refs(reader, target).remotes:
+        earlier = compare(start).squashed
         needs_pull = needs_pull or earlier != comparison.squashed
-    subjects = git.read_output(
-        folder, "rev-list", "--no-walk=unsorted", "--format=>%s", "--stdin",
+    log = git.read_output(
+        work_tree.top, "rev-list", "--no-walk=unsorted", "--format=>%H %P>%s", "--stdin",
         stdin_data="\n".join(comparison.unmerged).encode(),
     ) if comparison.unmerged else ""  # fmt: skip
+    own = tuple(OwnCommit(id_, subject, " " in ids) for id_, ids, subject in re.findall(r"(?m)^>(\w+) (.*?)>(.*)", log))
     knows_of_revert = comparison.reverted and landed.find_reverted_commits(reader, comparison.fork, comparison.reverted)
-    own = comparison.unmerged if comparison.has_snapshot else ()
-    merges = own and git.read_output(
-        folder, "rev-list", "--no-walk", "--merges", "--stdin", stdin_data="\n".join(own).encode()
-    )
     return CommitsToMerge(
-        start, comparison.fork, tuple(line[1:] for line in subjects.split("\n") if line.startswith(">")), earlier,
-        behind=comparison.behind if is_current
-        else int(git.read_output(folder, "rev-list", "--count", f"{tip}..{onto}")),
+        start, comparison.fork, own, earlier,
+        behind=comparison.behind if is_current or holds_remotes
+        else int(git.read_output(work_tree.top, "rev-list", "--count", f"{tip}..{onto}")),
         reverted=0 if knows_of_revert else len(comparison.reverted), needs_pull=needs_pull,
-        stacked_on=comparison.stacked_on, above_snapshot=own, has_merges=bool(merges),
+        stacked_on=comparison.stacked_on, has_borrowed=comparison.has_borrowed, snapshots=comparison.snapshots,
     )  # fmt: skip

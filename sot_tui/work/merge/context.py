@@ -26,6 +26,7 @@ class MergeStage(Enum):
     SETUP = "setting up"
     CHECK = "checking"
     BASE = "failed; trying the base alone"
+    HALVING = "failed; finding the task at fault"
     LANDING = "landing"
     CLEANUP = "cleaning up"
 
@@ -66,6 +67,8 @@ class MergeResult(NamedTuple):
     previous_commit: str = ""
     ran_without_files: bool = False
     """The set-up or check failed, and there are uncommitted files that it did not see."""
+    follows: str = ""
+    """It was held only because it builds on this branch, which did not land."""
 
 
 class MergeStoppedError(RefusedError):

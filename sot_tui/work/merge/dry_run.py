@@ -3,12 +3,22 @@
 from __future__ import annotations
 
 import os
+import re
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work import git
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git, tree_edits
+from sot_tui.work.conflicts import changelog, mechanical
+from sot_tui.work.conflicts.mechanical import LockConflict, MergedTree
+from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
+_CONFLICT = re.compile(rb"(?ms)^<{7,} \w{40,}[^\n]*\n(.*?)^(?:\|{7,} .*?^)?={7,}\r?\n(.*?)^>{7,} \w{40,}[^\n]*\n")
+_BORDER = b"\0\n"
+"""A line that stands for the start or the end of a file."""
 
 
 class TrialMergeResult(NamedTuple):
@@ -16,27 +26,111 @@ class TrialMergeResult(NamedTuple):
 
     tree: str
     conflicts: tuple[str, ...] = ()
+    changelogs: tuple[str, ...] = ()
+    """The changelogs that were merged by their entries."""
+    lock_files: tuple[LockConflict, ...] = ()
+    """The lock files to regenerate. `tree` has the target's."""
+    differs_from_git: bool = False
+    """`git merge` might stop, or give another tree."""
+
+    @property
+    def resolved_files(self) -> tuple[str, ...]:
+        return (*self.changelogs, *(lock.path for lock in self.lock_files))
 
 
-def compute_trial_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMergeResult:
-    """Compute the merge of `tip` into `onto`. Raises RefusedError if git fails.
+def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]) -> TrialMergeResult:
+    """Compute the merge of `tip` into `onto`. Raises SotError if git fails.
 
-    `earlier` lists former tips of the branch that were already squashed into the target. They are treated as merged, so
-    that the branch does not conflict with its own squash.
+    `earlier` lists commits that the target stands in for, such as squashed ones. They are treated as merged, so that
+    the branch does not conflict with its own squash.
     """
-    if earlier:
-        parents = (arg for parent in (onto, *earlier) for arg in ("-p", parent))
-        onto = git.read_output(
-            folder, "commit-tree", "-m", "Trial merge", *parents, f"{onto}^{{tree}}", extra_env=git.PLACEHOLDER_IDENTITY
-        )
+    reader = GitReader(folder)
+    bases = git.read_output(folder, "merge-base", "--all", tip, onto, *earlier).split() if earlier else []
+    base = _combine_bases(reader, bases, onto) if bases else ""
+    merged = _merge_from_base(folder, base, onto, tip) if base else _merge(folder, onto, tip)
+    if bases[1:] and (settled := [path for path in merged.conflicts if _is_settled(reader, path, bases, onto, tip)]):
+        tree = tree_edits.replace_files_in_tree(reader, base, _list_entries(reader, onto, settled))
+        base = commit_tree(folder, tree, base)
+        merged = _merge_from_base(folder, base, onto, tip)
+    changed = git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", onto, merged.tree)
+    if merged.conflicts or any(map(changelog.is_changelog, changed)):
+        sides = (base or git.read_output(folder, "merge-base", onto, tip), onto, tip)
+        merged = mechanical.resolve(reader, sides, merged, changed)
+    is_special = bool(earlier or merged.changelogs or merged.lock_files)
+    return TrialMergeResult(
+        "" if merged.conflicts else merged.tree, merged.conflicts, merged.changelogs, merged.lock_files, is_special
+    )
+
+
+def commit_tree(folder: str, tree: str, *parents: str) -> str:
+    """Return a commit that is only for further trials."""
+    options = [word for parent in parents for word in ("-p", parent)]
+    args = ("commit-tree", "--no-gpg-sign", "-m", "Trial merge", *options, f"{tree}^{{tree}}")
+    return git.read_output(folder, *args, extra_env=git.PLACEHOLDER_IDENTITY)
+
+
+def _combine_bases(reader: GitReader, bases: Sequence[str], onto: str) -> str:
+    """Merge the newest commits of the branch that count as merged. Of a conflict, the side that `onto` has is taken.
+
+    Git would leave markers there, and a branch that has resolved those conflicts would have them again for good.
+    """
+    base, *others = bases
+    for other in others:
+        tree, conflicts, *_ = _merge(reader.folder, base, other)
+        merged, target, *sides = (_list_entries(reader, item, conflicts) for item in (tree, onto, base, other))
+        files = {}
+        for path in conflicts:
+            if _CONFLICT.search(text := _read_file(reader, merged[path])):
+                text = _take_sides_of_target(text, _read_file(reader, target[path]))
+                blob = reader.read_output_bytes("hash-object", "-w", "--stdin", stdin=text).decode().strip()
+                files[path] = f"{merged[path].rpartition(' ')[0]} {blob}"
+            elif any(side[path] == target[path] for side in sides):
+                files[path] = target[path]
+        base = commit_tree(reader.folder, tree_edits.replace_files_in_tree(reader, tree, files), base, other)
+    return base
+
+
+def _take_sides_of_target(text: bytes, target: bytes) -> bytes:
+    def choose(match: re.Match[bytes]) -> bytes:
+        above = (_BORDER + text[: match.start()]).splitlines(keepends=True)[-1]
+        below = (text[match.end() :] + _BORDER).splitlines(keepends=True)[0]
+        return next((side for side in match.groups() if above + side + below in _BORDER + target + _BORDER), match[0])
+
+    return _CONFLICT.sub(choose, text)
+
+
+def _is_settled(reader: GitReader, path: str, bases: Sequence[str], onto: str, tip: str) -> bool:
+    """Return whether the branch has merged the target's file, and has kept no line that it only borrowed."""
+    target, branch, *entries = (_list_entries(reader, item, [path])[path] for item in (onto, tip, *bases))
+    if target not in entries:
+        return False
+    held, kept, *older = (set(_read_file(reader, entry).splitlines()) for entry in (target, branch, *entries))
+    return kept.isdisjoint(set[bytes]().union(*older) - held - {b""})
+
+
+def _read_file(reader: GitReader, entry: str) -> bytes:
+    return reader.read_output_bytes("cat-file", "blob", entry.split()[2]) if " blob " in entry else b""
+
+
+def _list_entries(reader: GitReader, tree: str, paths: Sequence[str]) -> dict[str, str]:
+    """Return `MODE TYPE ID` for each path, or "" if the tree lacks it."""
+    listing = reader.read_output_text("--literal-pathspecs", "ls-tree", "-z", tree, "--", *paths) if paths else ""
+    return dict.fromkeys(paths, "") | dict(entry.partition("\t")[::-2] for entry in listing.split("\0") if entry)
+
+
+def _merge_from_base(folder: str, base: str, onto: str, tip: str) -> MergedTree:
+    return _merge(folder, commit_tree(folder, onto, base), commit_tree(folder, tip, base))
+
+
+def _merge(folder: str, onto: str, tip: str) -> MergedTree:
     result = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
     if not result.out:  # these options came with git 2.38
         return _merge_in_temporary_index(folder, onto, tip)
     tree, *conflicts = filter(None, os.fsdecode(result.out).split("\0"))
-    return TrialMergeResult(tree) if result.ok else TrialMergeResult("", tuple(conflicts))
+    return MergedTree(tree, tuple(conflicts or ["renamed folders"] * (not result.ok)))
 
 
-def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> TrialMergeResult:
+def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> MergedTree:
     """Merge with `git merge-recursive` in an empty temp folder. It follows renames and writes only merged files."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
@@ -46,9 +140,11 @@ def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> TrialMergeRes
         env = {"GIT_DIR": git.find_git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
         git.read_output(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
         result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, extra_env=env)
-        if result.ok:
-            return TrialMergeResult(git.read_output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env))
-        if b"CONFLICT" not in result.out:
+        if not result.ok and b"CONFLICT" not in result.out:
             raise RefusedError(result.error)
         stages = git.read_nul_separated_output(empty, "ls-files", "--unmerged", "-z", extra_env=env)
-        return TrialMergeResult("", tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages)))
+        conflicts = tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
+        update = ("update-index", "--add", "--remove", "--replace", "-z", "--stdin")
+        git.read_output(empty, *_PLAIN_INDEX, *update, stdin_data=git.join_with_nul(conflicts), extra_env=env)
+        tree = git.read_output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env)
+        return MergedTree(tree, conflicts or ("renamed folders",) * (not result.ok))

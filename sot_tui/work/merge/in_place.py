@@ -8,27 +8,26 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
-from sot_tui.work.merge import build, dry_run, inspection, uncommitted, wording
+from sot_tui.work.merge import dry_run, inspection, uncommitted, wording
 from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError
 
 if TYPE_CHECKING:
-    from sot_tui.work.merge.context import MergeContext
-    from sot_tui.work.merge.plan import MergeOptions, MergePlan
+    from sot_tui.work.merge.build import BuiltMergeCommit
+    from sot_tui.work.merge.plan import MergePlan
 
 
-def build_checked_commit(context: MergeContext, plan: MergePlan, options: MergeOptions) -> build.BuiltMergeCommit:
-    """Build and check the commit, without changing the checkout. Raises MergeStoppedError."""
+def predict_commit(plan: MergePlan) -> MergePlan:
+    """Return the plan with the chosen files as its result. Raises MergeStoppedError."""
     top = plan.source.path
     tree = uncommitted.write_tree(top, plan.uncommitted_files)
     _raise_if_files_changed(plan)
     if any(defects := inspection.find_merge_result_defects(top, top, plan.onto, tree)):
         raise MergeStoppedError(MergeFailureReason.UNFIT, wording.describe_merge_result_defects(plan, defects))
     changes = tuple(inspection.list_changed_paths(top, plan.onto, tree))
-    predicted = plan._replace(result=dry_run.TrialMergeResult(tree), changes=changes)
-    return build.build_and_check_merge_commit(context, predicted, options)
+    return plan._replace(result=dry_run.TrialMergeResult(tree), changes=changes)
 
 
-def land_commit(plan: MergePlan, built: build.BuiltMergeCommit) -> None:
+def land_commit(plan: MergePlan, built: BuiltMergeCommit) -> None:
     """Move the branch to the checked commit. An interruption leaves the files staged or committed, never changed."""
     top = plan.source.path
     edited = _raise_if_files_changed(plan)

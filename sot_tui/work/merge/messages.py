@@ -1,39 +1,72 @@
-"""The default commit messages for a squash and for an agent's uncommitted files."""
+"""The default commit messages for a merge, a squash and an agent's uncommitted files."""
 
 from __future__ import annotations
 
 import os
+import textwrap
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.task_text import make_commit_subject
+from sot_tui.base.task_text import ATTACHMENT_TAG
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
-    from sot_tui.work.merge.plan import MergePlan
+_BODY_COLUMNS = 72
 
 
-def suggest_commit_message(plan: MergePlan, topics: Sequence[str]) -> str:
-    """Return a message for the agent's uncommitted files, from `topics`: its task and its title.
+def suggest_commit_subject(plan: MergePlan, subject: str) -> str:
+    """Return a subject for the agent's uncommitted files, given that of its task.
 
-    If neither is known, or a recent commit has used them, the message names the files: `Update a.py, b.py`.
+    If that is unknown, or a recent commit has used it, the subject names the files: `Update a.py, b.py`.
     """
-    subjects = sorted(filter(None, map(make_commit_subject, topics)), key=lambda subject: subject.endswith("…"))
-    log = ("log", "-20", "--no-show-signature", "--format=%s", plan.source.head, "--")
-    if subjects and subjects[0] not in git.read_output(plan.source.path, *log).split("\n"):
-        return subjects[0]
+    if subject and not _is_recent_subject(plan, subject, plan.source.head):
+        return subject
     names = [sanitize_line(os.path.basename(name.rstrip("/"))) for name in plan.uncommitted_files]
     return f"{plan.uncommitted_verb} {worktrees.join_names_with_limit(names, 3)}"
 
 
-def default_squash_message(plan: MergePlan) -> str:
+def _is_recent_subject(plan: MergePlan, subject: str, commit: str) -> bool:
+    log = ("log", "-20", "--first-parent", "--no-show-signature", "--format=%s", commit, "--")
+    return subject in git.read_output(plan.source.path, *log).split("\n")
+
+
+def add_task(message: str, task: str) -> str:
+    """Append the task to a message, unless the message already says all of it."""
+    task = ATTACHMENT_TAG.sub(r"[\1 \2]", task)
+    lines = [sanitize_line(line, len(line) + 1).rstrip() for line in task.expandtabs(4).strip().splitlines()]
+    if not message or " ".join(" ".join(lines).split()).rstrip(".!").lower() in " ".join(message.split()).lower():
+        return message
+    wrapper = textwrap.TextWrapper(_BODY_COLUMNS, break_long_words=False, break_on_hyphens=False)
+    return "\n".join((message, "", *map(wrapper.fill, lines)))
+
+
+def _choose_subject(plan: MergePlan, options: MergeOptions) -> str:
+    """Return the subject of a task's entry in the target's history: that of its only commit, or else its own."""
+    snapshots = dict(plan.commits.snapshots)
+    subjects = [commit.subject for commit in plan.commits.own if not commit.is_merge and commit.id not in snapshots]
+    # The agent's subjects have passed the project's commit-msg hook, and the task's words may not.
+    is_usable = options.subject and not (subjects and "commit-msg" in plan.hooks_to_run(options))
+    if len(subjects) != 1 and is_usable and not _is_recent_subject(plan, options.subject, plan.commits.start):
+        return options.subject
+    return subjects[0] if subjects else f"Merge branch '{plan.source.branch}'"
+
+
+def default_merge_message(plan: MergePlan, options: MergeOptions) -> str:
+    subject, merge = _choose_subject(plan, options), f"Merge branch '{plan.source.branch}'"
+    if "commit-msg" in plan.hooks_to_run(options) and subject != merge:  # such hooks know a merge by git's words
+        return add_task(f"{merge}: {subject}", options.task)
+    return add_task(subject, options.task) + f"\n\n{merge}" * (subject != merge)
+
+
+def default_squash_message(plan: MergePlan, options: MergeOptions) -> str:
     """Join the messages of the branch's commits, oldest first, with all their trailers in one block at the end."""
-    commits = (plan.source.head, "--not", plan.commits.start, *plan.commits.earlier_tips, "--")
-    options = ("-z", "--no-show-signature", "--no-merges", "--reverse", "--format=%B%x00%(trailers)")
-    fields = git.read_output(plan.source.path, "log", *options, *commits).split("\0")
+    own = (commit.id for commit in plan.commits.own if commit.id not in dict(plan.commits.snapshots))
+    log = ("log", "-z", "--no-show-signature", "--no-merges", "--no-walk=unsorted", "--format=%B%x00%(trailers)")
+    commits = "\n".join(own).encode()
+    fields = git.read_output(plan.source.path, *log, "--stdin", stdin_data=commits).split("\0") if commits else []
     bodies: list[str] = []
     trailers: dict[str, None] = {}
     for message, block in zip(fields[::2], fields[1::2], strict=False):
@@ -41,7 +74,10 @@ def default_squash_message(plan: MergePlan) -> str:
         bodies.append((before + after if found or not block else message).strip())
         for trailer in _split_trailers(block):
             trailers[trailer] = None
-    text = "\n\n* ".join(filter(None, bodies)) or plan.source.branch
+    subject = _choose_subject(plan, options)
+    if not (bodies and " ".join(bodies[0].split()).startswith(subject)):
+        bodies.insert(0, subject)
+    text = add_task("\n\n* ".join(filter(None, bodies)) or plan.source.branch, options.task)
     return "\n\n".join(
         filter(None, (text, "\n".join(line for line in trailers if not line.startswith(SQUASH_TRAILER))))
     )

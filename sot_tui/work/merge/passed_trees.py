@@ -1,6 +1,6 @@
 """Remembers which trees passed which commands at a turn's end, so that a merge need not run them again.
 
-An agent can write to its repository, so each pass is stored outside it, as an empty file in `tui/passed/`.
+An agent can write to its repository, so each pass is stored outside it, as a file in `tui/passed/`.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from sot_tui.work.merge.plan import MergePlan
 
+_DURATION = "duration"
 KEEP_DAYS = 7
 """Tools and dependencies change outside the tree."""
 
@@ -46,6 +47,21 @@ def record_pass(plan: MergePlan, tree: str) -> None:
         for name in os.listdir(folder):
             if not _is_recent(f"{folder}/{name}"):
                 os.unlink(f"{folder}/{name}")
+
+
+def record_duration(plan: MergePlan, secs: float) -> None:
+    """Remember how long the project's set-up and check took to pass, for the next merge's plan."""
+    with suppress(OSError):
+        paths.make_folder(Disk(), os.path.dirname(path := _get_path(plan, _DURATION)))
+        with open(path, "w", encoding="ascii") as file:
+            file.write(str(round(secs)))
+
+
+def read_duration(plan: MergePlan) -> int:
+    """Return the seconds that were last recorded, or 0."""
+    with suppress(OSError, ValueError), open(_get_path(plan, _DURATION), encoding="ascii") as file:
+        return int(file.read(9))
+    return 0
 
 
 def forget_pass(plan: MergePlan, tree: str) -> None:

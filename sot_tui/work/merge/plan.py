@@ -22,7 +22,7 @@ from sot_tui.work.pulls.tracking import PullRequestTracker
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
@@ -49,6 +49,9 @@ class MergeOptions(NamedTuple):
     """False skips the hooks that git's `--no-verify` skips."""
     merge_id: str = ""
     """The caller's own id, by which `records.find_record_of_completed_merge` finds this merge after a crash."""
+    subject: str = ""
+    """This and `task` say what the agent was asked, for the default messages."""
+    task: str = ""
 
 
 class MergePlan(NamedTuple):
@@ -77,6 +80,9 @@ class MergePlan(NamedTuple):
     target_blocker: str
     """Why the target cannot be merged into now and what to do about it, or ""."""
     interrupted: bool
+    work_tree: checkout.Checkout
+    own_base: str = ""
+    """The branch's base, even if `target` is another."""
     uncommitted_files: tuple[str, ...] = ()
     uncommitted_fingerprint: str = ""
     """Differs once any of `uncommitted_files` has been edited."""
@@ -113,7 +119,7 @@ class MergePlan(NamedTuple):
     @property
     def commit_subjects(self) -> tuple[str, ...]:
         """The subjects of the commits to merge, oldest first."""
-        return self.commits.subjects
+        return tuple(commit.subject for commit in self.commits.own)
 
     @property
     def commits_behind_target(self) -> int:
@@ -121,9 +127,9 @@ class MergePlan(NamedTuple):
         return self.commits.behind
 
     @property
-    def leaves_out_snapshot(self) -> bool:
-        """Whether even a plain merge replays the commits, to keep another branch's snapshot out of the history."""
-        return bool(self.commits.above_snapshot) and not self.commits.has_merges
+    def conflicts_with_dropped_work(self) -> bool:
+        """Whether it conflicts although it has all of the target's commits, so that merging those would not help."""
+        return bool(self.result.conflicts and self.commits.earlier_tips) and not self.commits.behind
 
     @property
     def default_method(self) -> str:
@@ -140,15 +146,17 @@ class MergePlan(NamedTuple):
     @property
     def is_fast_forward_only(self) -> bool:
         """Whether git's settings are known to forbid a merge commit."""
-        return self.config.get("merge.ff") == "only" and "-ff" not in self.configured_git_merge_options.replace(
-            "--ff-only", ""
-        )
+        words = [word for word in self.configured_git_merge_options.split() if "-ff" in word]
+        return words[-1] == "--ff-only" if words else self.config.get("merge.ff") == "only"
 
     @property
     def uses_rerere(self) -> bool:
         """Whether git reuses recorded conflict resolutions."""
-        setting = self.config.get("rerere.enabled")
-        return os.path.isdir(f"{self.common}/rr-cache") if setting is None else setting.lower() not in _FALSE_WORDS
+        is_set = "rerere.enabled" in self.config
+        return self.is_enabled("rerere.enabled") if is_set else os.path.isdir(f"{self.common}/rr-cache")
+
+    def is_enabled(self, setting: str) -> bool:
+        return self.config.get(setting, "false").lower() not in _FALSE_WORDS
 
     def will_commit_uncommitted_files(self, options: MergeOptions) -> bool:
         """Return whether the agent's uncommitted files are committed before the merge."""
@@ -158,31 +166,42 @@ class MergePlan(NamedTuple):
         """Return why the worktree would be kept after a merge with these options, or ""."""
         return self.keep_reason_if_committed if self.will_commit_uncommitted_files(options) else self.keep_reason
 
+    def choose_method(self, options: MergeOptions) -> str:
+        return SQUASH if self.commits.must_be_squashed else options.method
+
+    def replays_commits(self, options: MergeOptions) -> bool:
+        """Return whether the commits are copied. Even a merge does that to leave out what the branch has borrowed."""
+        method = self.choose_method(options)
+        return method == REBASE or (method == MERGE and self.commits.has_borrowed)
+
     def will_create_merge_or_squash_commit(self, options: MergeOptions) -> bool:
-        """Return whether git makes a squash or merge commit, as opposed to a fast-forward or a rebase."""
+        """Return whether git makes a squash or merge commit, as opposed to a fast-forward or a rebase.
+
+        Only a single commit is fast-forwarded, so that the target's first-parent line gains one entry for each task.
+        """
         if self.is_in_place:
             return False
-        if options.method != MERGE:
-            return options.method == SQUASH
-        has_diverged = self.commits_behind_target and not self.leaves_out_snapshot
+        if (method := self.choose_method(options)) != MERGE:
+            return method == SQUASH
+        has_diverged = (self.commits_behind_target or self.commits.earlier_tips) and not self.replays_commits(options)
+        is_several = len(self.commits.own) + self.will_commit_uncommitted_files(options) > 1 or self.commits.has_merges
         never_forwards = self.config.get("merge.ff", "").lower() in _FALSE_WORDS
         by_option = any(word in self.configured_git_merge_options for word in ("--no-ff", "--squash", "ours"))
-        return bool(has_diverged or options.message or never_forwards or by_option)
+        is_wanted = options.message or never_forwards or by_option or (is_several and not self.is_fast_forward_only)
+        return bool(has_diverged or is_wanted)
 
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
         """Return the names of the installed git hooks that will run before the merge result is committed."""
         names: list[str] = []
-        replays = options.method == REBASE or (options.method == MERGE and self.leaves_out_snapshot)
-        if replays and self.commits_behind_target:
+        method = self.choose_method(options)
+        if self.replays_commits(options) and self.commits_behind_target:
             names += hooks.REBASE_HOOKS
-        if options.method == MERGE and self.will_create_merge_or_squash_commit(options):
+        if method == MERGE and self.will_create_merge_or_squash_commit(options):
             names += hooks.MERGE_HOOKS
-        is_left_to_commit = bool(names) and (not self.result.tree or "--no-commit" in self.configured_git_merge_options)
-        if (
-            options.method == SQUASH
-            or self.will_commit_uncommitted_files(options)
-            or (options.method == MERGE and is_left_to_commit)
-        ):
+        is_left_to_commit = bool(names) and (
+            not self.result.tree or self.result.differs_from_git or "--no-commit" in self.configured_git_merge_options
+        )
+        if method == SQUASH or self.will_commit_uncommitted_files(options) or (method == MERGE and is_left_to_commit):
             names += hooks.COMMIT_HOOKS
         names = list(dict.fromkeys(names))
         installed = {hook.name for hook in self.hooks}
@@ -205,7 +224,8 @@ def plan_merge(
     `chosen` names the uncommitted files that may be committed; by default those that changed since its agent started.
     """
     try:
-        plan = plan_merge_of_committed_work(work_tree := _find_source_checkout(folder, into), all_occupants)
+        work_tree, own_base = _find_source_checkout(folder, into)
+        plan = plan_merge_of_committed_work(work_tree, all_occupants)._replace(own_base=own_base)
         status = PullRequestTracker(home).find_cached_pull_request(work_tree)
         if status.pull and status.pull.is_open:
             plan = plan._replace(
@@ -267,7 +287,8 @@ def list_target_branches(plan: MergePlan) -> list[str]:
     return [name for name in dict.fromkeys((plan.target, *others)) if name != plan.source.branch or can_commit]
 
 
-def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
+def _find_source_checkout(folder: str, into: str) -> tuple[checkout.Checkout, str]:
+    """Return the checkout with the target as its base, and its own base."""
     try:
         work_tree = checkout.find_checkout(folder)
     except SotError as error:
@@ -281,26 +302,29 @@ def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
     if (into or work_tree.base) in {"", work_tree.branch}:
         is_main = work_tree.git_folder == work_tree.common
         if is_main and uncommitted.read_uncommitted_files(work_tree.top).names:
-            return work_tree._replace(base=work_tree.branch)
+            return work_tree._replace(base=work_tree.branch), work_tree.base
         raise RefusedError(
             f"{work_tree.branch} has no base to merge into{', and nothing to commit' * is_main}. "
             "Name another branch with sot-tui merge --into"
         )
-    return work_tree._replace(base=into or work_tree.base)
+    return work_tree._replace(base=into or work_tree.base), work_tree.base
 
 
 def plan_merge_of_committed_work(
-    work_tree: checkout.Checkout, all_occupants: Sequence[AgentOrShellInFolder], onto: str = ""
+    work_tree: checkout.Checkout,
+    all_occupants: Sequence[AgentOrShellInFolder],
+    onto: str = "",
+    replaced: Collection[str] = (),
 ) -> MergePlan:
     """Plan the merge of a checkout's head into its base, without looking at the checkout's files.
 
-    If `onto` is given, plan as if the base branch were at that commit.
+    If `onto` is given, plan as if the base branch were at that commit, which stands in for the commits `replaced`.
     """
     top, tip, target = work_tree.top, work_tree.head, work_tree.base
     if not (current := read_branch_tip(top, target)):
         raise RefusedError(f"There is no branch {target}")
     onto = onto or current
-    commits = select_commits_to_merge(top, work_tree.branch, tip, target, onto, is_current=onto == current)
+    commits = select_commits_to_merge(work_tree, onto, is_current=onto == current, replaced=replaced)
     if not commits.fork:
         hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in work_tree.notes else ""
         raise RefusedError(f"{work_tree.branch} and {target} have no commit in common{hint}")
@@ -323,11 +347,11 @@ def plan_merge_of_committed_work(
     elif commits.stacked_on:  # the target has committed another version of those files
         commits = commits._replace(earlier_tips=(*commits.earlier_tips, commits.stacked_on))
     start, result, changes = commits.start, dry_run.TrialMergeResult(onto), []
-    if commits.subjects:
-        result = dry_run.compute_trial_merge(user_checkout, start, tip, list(commits.earlier_tips))
+    if commits.own:
+        result = dry_run.compute_trial_merge(user_checkout, start, tip, commits.earlier_tips)
         changes = inspection.list_changed_paths(top, onto, result.tree) if result.tree else []
     compared = (start, result.tree) if result.tree else (commits.fork, tip)
-    size = git.read_output(top, "diff-tree", "-r", "-M", "--shortstat", *compared) if commits.subjects else ""
+    size = git.read_output(top, "diff-tree", "-r", "-M", "--shortstat", *compared) if commits.own else ""
     state = targets.inspect_target_checkout(repo, target, changes, all_occupants)
     if (
         (state.blocker or state.interrupted)
@@ -335,8 +359,9 @@ def plan_merge_of_committed_work(
         and _has_target_branch_started_moving(state.folder, target, current)
     ):
         state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
-    if waits_for_target:
-        blocker = f"{work_tree.branch} is built on uncommitted work in {target}. Merge or commit that first"
+    owners = (owner for snapshot, owner in commits.snapshots if _has_files_uncommitted(repo, owner, snapshot))
+    if owner := target if waits_for_target else next(owners, ""):
+        blocker = f"{work_tree.branch} is built on uncommitted work in {owner}. Merge or commit that first"
         state = state._replace(blocker=blocker)
     config = dict(entries)
     defects = (
@@ -349,13 +374,18 @@ def plan_merge_of_committed_work(
         hooks=hooks.find_hooks(user_checkout, work_tree.common, config, onto, changes),
         commits=commits, result=result, changes=tuple(changes),
         defects=defects, shortstat=size,
-        target_folder=state.folder, target_blocker=state.blocker, interrupted=state.interrupted,
+        target_folder=state.folder, target_blocker=state.blocker, interrupted=state.interrupted, work_tree=work_tree,
     )  # fmt: skip
 
 
 def _is_snapshot_uncommitted(repo: Repository, branch: str, tip: str, snapshot: str) -> bool:
+    has_no_new_commit = git.run(repo.main.path, "merge-base", "--is-ancestor", tip, snapshot).ok
+    return has_no_new_commit or _has_files_uncommitted(repo, branch, snapshot)
+
+
+def _has_files_uncommitted(repo: Repository, branch: str, snapshot: str) -> bool:
     folders = [tree.path for tree in targets.find_checkouts_of_branch(repo, branch) if not tree.missing]
-    return git.run(repo.main.path, "merge-base", "--is-ancestor", tip, snapshot).ok or any(
+    return any(
         stacked.holds_any_file(folder, snapshot, uncommitted.read_uncommitted_files(folder).names) for folder in folders
     )
 

@@ -6,6 +6,7 @@ import shlex
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.work.conflicts.changelog import is_changelog
 from sot_tui.work.merge.plan import REBASE
 from sot_tui.work.worktrees import join_names_with_limit
 
@@ -19,11 +20,33 @@ _MAX_LISTED_FILES = 50
 
 
 def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method: str) -> str:
+    listing = f":\n{_format_file_list(files)}\n\n" if files else ". "
+    if plan.conflicts_with_dropped_work:
+        command = f"git rebase --onto {shlex.quote(plan.target)} {plan.commits.earlier_tips[-1]}"
+        request = f"Please commit your work, run `{command}`, resolve the conflicts, and finish the rebase."
+        return (
+            f"Your branch {plan.source.branch} builds on work that has changed or was dropped since{listing}{request}"
+        )
+    request = _build_catch_up_request(plan.target, method, has_uncommitted=bool(plan.uncommitted_files))
+    if any(map(is_changelog, (*files, *plan.result.changelogs))):
+        request += " Keep all entries of the changelog, and put none of yours under a released version."
+    return f"Your branch {plan.source.branch} conflicts with {plan.target}{listing}{request}"
+
+
+def build_follow_prompt(branch: str, method: str, problem: str) -> str:
+    """Return the prompt that puts a task on top of the one that lands before it. `problem` asks for a further fix."""
+    request = _build_catch_up_request(branch, method, has_uncommitted=True)
+    reason = (
+        f"Your branch is to land after {branch}, which has the newer commits of the target and changes the same files."
+    )
+    return f"{reason}\n\n{request}" + f"\n\nThen there is this: {problem}" * bool(problem)
+
+
+def _build_catch_up_request(branch: str, method: str, *, has_uncommitted: bool) -> str:
     command, finish = ("rebase", "finish the rebase") if method == REBASE else ("merge", "commit")
     return (
-        f"Your branch {plan.source.branch} conflicts with {plan.target}:\n{_format_file_list(files)}\n\n"
-        f"Please run `git {command} {shlex.quote(plan.target)}` in your folder, resolve the conflicts so that both "
-        f"changes keep working, and {finish}. Do not change {plan.target} itself."
+        f"Please {'commit your work, ' * has_uncommitted}run `git {command} {shlex.quote(branch)}` in your folder, "
+        f"resolve the conflicts so that both changes keep working, and {finish}. Do not change {branch} itself."
     )
 
 

@@ -1,7 +1,7 @@
 """Records a repository's latest merges, to undo one or to find out after a crash whether it completed.
 
 A merge is recorded before its target branch moves, so a record alone proves nothing. The merge counts as done only if
-the target branch contains its commit.
+the target branch contains its commit. Merges that land together have the same `old` and `new`.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from sot_tui.work.merge import locking
 from sot_tui.work.merge.context import MergeContext
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from typing import Any
 
     from sot_tui.comm.home import CommHome
@@ -45,14 +46,14 @@ def read_merge_records(home: CommHome, common: str) -> list[MergeRecord]:
     return _open_records_file(home, common).read_or_default_only_if_missing(_parse_records, [])
 
 
-def add_merge_record(home: CommHome, common: str, record: MergeRecord) -> None:
-    """Add a merge to the repository's list of recent merges. Raises UnreadableError.
+def add_merge_records(home: CommHome, common: str, landing: Sequence[MergeRecord]) -> None:
+    """Add a landing to the repository's list of recent merges. Raises UnreadableError.
 
     A damaged list is replaced, so that it cannot block all later merges.
     """
     file = _open_records_file(home, common)
     earlier: list[MergeRecord] = file.read_or_default(_parse_records, [])
-    merges = [*earlier, record][-MAX_RECORDS:]
+    merges = [*earlier, *landing][-max(MAX_RECORDS, len(landing)) :]
     file.write_or_raise_user_error({"merges": [merge._asdict() for merge in merges]})
 
 

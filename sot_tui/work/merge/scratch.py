@@ -17,17 +17,19 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files, project
-from sot_tui.work.merge import hooks, inspection, locking
+from sot_tui.work.merge import hooks, inspection, locking, sparse
 from sot_tui.work.merge.context import run_cancellable_command
 from sot_tui.work.working_copy import disposable
 from sot_tui.work.working_copy.environment import describe_working_copy
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.work.merge.context import CommandExitAndOutput, MergeContext
     from sot_tui.work.merge.plan import MergePlan
 
 _KEPT_GIT_FILES = frozenset({"index", "objects", "modules"})
-_SHARED_GIT_FOLDERS = ("info", "rr-cache", "lfs")
+_SHARED_GIT_FILES = ("info/attributes", "info/exclude", "info/grafts", "rr-cache", "lfs")
 _COPIED_REFS = ("refs/heads", "refs/tags", "refs/remotes", "refs/notes", "refs/replace")
 _OWNER_FILE = "repository"
 """A link beside each scratch worktree to the git folder that it serves."""
@@ -41,7 +43,8 @@ repositoryformatversion = {version}
 bare = false
 worktree = {tree}
 fsmonitor =
-sparseCheckout = false
+sparseCheckout = {is_sparse}
+sparseCheckoutCone = false
 splitIndex = false
 ignoreStat = false
 [index]
@@ -53,16 +56,18 @@ auto = 0
 [maintenance]
 auto = false
 """
+_NO_DOWNLOADS = {"GIT_LFS_SKIP_SMUDGE": "1"}
 _SESSION_PREFIXES = ("SOT_SESSION", "SOT_WORKSPACE", "SOT_COMM_SELF_FILE", "SOT_COMM_NAME", "GIT_REFLOG_ACTION")
 
 
 class ScratchWorktree:
     """A reusable checkout for one repository's merges. It holds no user data, so anything in it may be deleted."""
 
-    def __init__(self, context: MergeContext, plan: MergePlan) -> None:
+    def __init__(self, context: MergeContext, plan: MergePlan, others: Sequence[MergePlan] = ()) -> None:
+        """`others` are the plans that land with it."""
         import hashlib  # noqa: PLC0415  (slow to import)
 
-        self._context, self._plan = context, plan
+        self._context, self.plan = context, plan
         self._git_folder = f"{locking.get_merge_state_folder(plan.common)}/scratch.git"
         self.hooks_folder = f"{self._git_folder}/merge-hooks"
         # Outside the project, or tools would find the main checkout's node_modules and settings in a parent folder.
@@ -71,6 +76,7 @@ class ScratchWorktree:
         self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
         self.working_copy = describe_working_copy(plan.repo, self.path, self._git_folder)
         self._environ = _remove_agent_variables(project.environ_without_git_repo_variables())
+        self._sparse_patterns = sparse.build_patterns(plan, others)
         self.is_new = not os.path.isdir(self.path)
         """Whether nothing is left in it from earlier merges."""
 
@@ -86,13 +92,24 @@ class ScratchWorktree:
         """
         try:
             previous = git.read_output_or_empty(self.path, *self._build_git_location_options(), "rev-parse", "HEAD")
+            patterns = sparse.read_patterns(self._git_folder)
+            if patterns and not self._sparse_patterns:
+                self.recreate()
             self._recreate_git_folder()
-            self.restore_files(is_outdated=previous != self._plan.commits.start)
+            self.restore_files(is_outdated=(previous, patterns) != (self.plan.commits.start, self._sparse_patterns))
         except (RefusedError, OSError):
             self._context.raise_if_cancelled()
             self.recreate()
         for name in set(os.listdir(f"{self._git_folder}/objects")) - {"info"}:  # of results that did not land
             _delete_path(f"{self._git_folder}/objects/{name}")
+
+    def continue_with(self, plan: MergePlan) -> None:
+        """Check out the commit that another plan builds on. Untracked files, such as the set-up's, stay."""
+        self.plan, branch = plan, plan.source.branch
+        updates = f"delete refs/tags/{branch}\nupdate refs/heads/{branch} {plan.source.head}\n"
+        if branch != plan.target:
+            self.read_git_output("update-ref", "--stdin", stdin_data=os.fsencode(updates))
+        self.run_git_without_hooks("reset", "--quiet", "--hard", plan.commits.start)
 
     def recreate(self) -> None:
         """Delete the scratch worktree and create it again, with the target branch checked out."""
@@ -123,14 +140,15 @@ class ScratchWorktree:
 
         With `keep_generated`, keep the build output folders listed in the git setting `sot-tui.made`.
         """
-        folders = [name.rstrip("/") for name in self._plan.settings.generated if keep_generated]
+        folders = [name.rstrip("/") for name in self.plan.settings.generated if keep_generated]
         patterns = (name[1:] if name.startswith("./") else name for name in folders)
         self.run_git_without_hooks("clean", "-ffdxq", *(f"--exclude={pattern}/" for pattern in patterns))
 
     def run_git_without_hooks(self, *args: str) -> None:
         """Run a git command that rewrites the scratch worktree, without hooks. Raises RefusedError if it fails."""
         argv = ["git", *self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args]
-        code, output = run_cancellable_command(self._context, argv, self.path, self._environ, show_output=False)
+        environ = self._environ | _NO_DOWNLOADS
+        code, output = run_cancellable_command(self._context, argv, self.path, environ, show_output=False)
         if code:
             raise RefusedError(f"The scratch worktree {self.path} could not be prepared: {' '.join(output[-2:])}")
 
@@ -140,20 +158,20 @@ class ScratchWorktree:
 
         # The hooks' PATH begins in the scratch worktree, where a branch could have put a `git` of its own.
         argv = [shutil.which("git") or "git", "-c", f"core.hooksPath={self.hooks_folder}", *args]
-        environ = (self.command_environ if self._plan.hooks else self._environ) | {
+        environ = (self.command_environ if self.plan.hooks else self._environ) | {
             "GIT_EDITOR": ":",
             "GIT_TERMINAL_PROMPT": "0",
+            **_NO_DOWNLOADS,
         }
         return run_cancellable_command(self._context, argv, self.path, environ, show_output=show_output)
 
-    def read_git_output(self, *args: str) -> str:
+    def read_git_output(self, *args: str, stdin_data: bytes = b"") -> str:
         """Run git in the scratch worktree and return its output. Raises RefusedError if it fails.
 
         Use it only for commands that read something or set a ref.
         """
-        return git.read_output(
-            self.path, *self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args
-        )
+        options = (*self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks")
+        return git.read_output(self.path, *options, *args, stdin_data=stdin_data)
 
     def write_message_file(self, message: str) -> str:
         """Store a commit message outside the work tree, and return the file's path."""
@@ -161,8 +179,10 @@ class ScratchWorktree:
         return path
 
     def add_ignored_files_and_submodules(self) -> None:
-        """Add what the project's commands need besides tracked files: ignored files and submodules."""
-        if errors := ignored_files.copy_project_files(self._plan.checkout, self.path):
+        """Add what the project's commands need besides tracked files: ignored files, submodules and LFS content."""
+        if "filter.lfs.clean" in self.plan.config and os.path.isdir(f"{self.plan.common}/lfs/objects"):
+            self.run_git_without_hooks("lfs", "checkout")  # only what the user has downloaded
+        if errors := ignored_files.copy_project_files(self.plan.checkout, self.path):
             raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
         self.check_out_submodules()
 
@@ -181,7 +201,7 @@ class ScratchWorktree:
         tree = self.read_git_output("write-tree")
         for path, name in inspection.read_submodule_names(self.path, tree).items():
             commit = self._list_submodule_commits().get(path)
-            for checkout in (self._plan.checkout, self._plan.source.path) if commit else ():
+            for checkout in (self.plan.checkout, self.plan.source.path) if commit else ():
                 clone = inspection.find_submodule_clone(checkout, path, name)
                 places = (f"--git-dir={clone}", f"--work-tree={clone}")
                 if clone and git.run(checkout, *places, "cat-file", "-e", str(commit)).ok:
@@ -196,12 +216,12 @@ class ScratchWorktree:
 
     def copy_objects_to_repository(self, commit: str) -> None:
         """Copy the git objects that the scratch repository created for `commit` into the user's repository."""
-        wanted = f"{commit}\n^{self._plan.commits.start}\n^{self._plan.source.head}\n".encode()
+        wanted = f"{commit}\n^{self.plan.commits.start}\n^{self.plan.source.head}\n".encode()
         args = (*self._build_git_location_options(), "pack-objects", "--revs", "--local", "--stdout", "--quiet")
         pack = git.run(self.path, *args, stdin_data=wanted, timeout=git.WRITE_TIMEOUT_S)
         if not pack.ok:
             raise RefusedError(pack.error)
-        git.read_output(self._plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
+        git.read_output(self.plan.source.path, "unpack-objects", "-q", stdin_data=pack.out)
 
     def _build_git_location_options(self) -> tuple[str, str]:
         """Return the `--git-dir` and `--work-tree` options, so that git never falls back to a user's repository."""
@@ -223,7 +243,7 @@ class ScratchWorktree:
 
     def _recreate_git_folder(self) -> None:
         """Write the scratch git folder anew, which also ends any merge or rebase that was left unfinished in it."""
-        plan, folder = self._plan, self._git_folder
+        plan, folder = self.plan, self._git_folder
         if os.path.realpath(self.path) != self.path:
             raise RefusedError(f"{self.path} is a symbolic link")
         if not os.path.isdir(self.path):
@@ -235,14 +255,18 @@ class ScratchWorktree:
         for name in set(os.listdir(folder)) - _KEPT_GIT_FILES:
             _delete_path(f"{folder}/{name}")
         os.makedirs(f"{folder}/refs/heads")
-        _write_file(f"{folder}/objects/info/alternates", "../../../objects\n")
+        shared = "../../.." if "\n" in plan.common else plan.common  # Git LFS follows no relative path
+        _write_file(f"{folder}/objects/info/alternates", f"{shared}/objects\n")
         _write_file(f"{folder}/HEAD", f"ref: refs/heads/{plan.target}\n")
         _write_file(f"{folder}/packed-refs", self._format_packed_refs())
         if plan.uses_rerere:
             os.makedirs(f"{plan.common}/rr-cache", exist_ok=True)
-        for name in _SHARED_GIT_FOLDERS:
-            if os.path.isdir(f"{plan.common}/{name}"):
-                os.symlink(f"../../{name}", f"{folder}/{name}")
+        os.mkdir(f"{folder}/info")
+        for name in _SHARED_GIT_FILES:
+            if os.path.exists(f"{plan.common}/{name}"):
+                os.symlink(f"{plan.common}/{name}", f"{folder}/{name}")
+        if self._sparse_patterns:
+            _write_file(f"{folder}/{sparse.PATTERNS_FILE}", self._sparse_patterns)
         with suppress(FileNotFoundError), open(f"{plan.common}/shallow", encoding="ascii") as shallow:
             _write_file(f"{folder}/shallow", shallow.read())
         hooks.write_hook_wrappers(self.hooks_folder, plan.hooks)
@@ -253,7 +277,7 @@ class ScratchWorktree:
             self._write_config(missing)
 
     def _format_packed_refs(self) -> str:
-        plan = self._plan
+        plan = self.plan
         listing = git.read_output(plan.source.path, "for-each-ref", "--format=%(objectname) %(refname)", *_COPIED_REFS)
         refs = {line.partition(" ")[2]: line.partition(" ")[0] for line in listing.split("\n") if line}
         for branch, commit in ((plan.target, plan.commits.start), (plan.source.branch, plan.source.head)):
@@ -262,7 +286,7 @@ class ScratchWorktree:
         return "".join(f"{commit} {name}\n" for name, commit in refs.items())
 
     def _write_config(self, extra_files: list[str]) -> None:
-        plan = self._plan
+        plan = self.plan
         late = [path for path in extra_files if path.endswith("/config.worktree")]
         files = (*(path for path in extra_files if path not in late), f"{plan.common}/config", *late)
         extensions = "".join(
@@ -277,6 +301,7 @@ class ScratchWorktree:
                 version=int(bool(extensions)),
                 extensions=extensions,
                 includes=includes,
+                is_sparse=bool(self._sparse_patterns),
                 tree=_quote_config_value(self.path),
             ),
         )
@@ -286,7 +311,7 @@ class ScratchWorktree:
 
         Such files are selected by the checkout's path, for example with `includeIf "gitdir:..."`.
         """
-        plan = self._plan
+        plan = self.plan
         if not any(key.startswith(("includeif.gitdir", "extensions.worktreeconfig")) for key in plan.config):
             return []
         if not plan.target_folder and any(key.startswith("includeif.onbranch") for key in plan.config):

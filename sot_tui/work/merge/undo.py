@@ -1,7 +1,7 @@
-"""Undoes a repository's last merge, as long as no later work is based on it and it has not been pushed.
+"""Undoes a repository's last landing, as long as no later work is based on it and it has not been pushed.
 
-The target branch returns to its earlier commit, and the merged branch and its worktree are recreated if they were
-removed. The undone commit is saved under a ref, and uncommitted changes in the target's folder are kept.
+The target branch returns to its earlier commit, and the merged branches and their worktrees are recreated if they
+were removed. The undone commit is saved under a ref, and uncommitted changes in the target's folder are kept.
 """
 
 from __future__ import annotations
@@ -32,83 +32,91 @@ _RESUME_HINT = "An ended agent can be resumed from the history"
 
 
 class UndoPlan(NamedTuple):
-    """The last merge, and whether it can be undone. All of its strings are untrusted."""
+    """The last landing, and whether it can be undone. All of its strings are untrusted."""
 
     repo: Repository
     common: str
-    record: records.MergeRecord
+    landing: tuple[records.MergeRecord, ...]
     blocker: str
     """Why it cannot be undone, or ""."""
     target_folder: str
     interrupted: bool
-    restores_branch: bool
-    restores_worktree: bool
+    removed: tuple[records.MergeRecord, ...]
+    """The merges whose branches are restored."""
+
+    @property
+    def record(self) -> records.MergeRecord:
+        return self.landing[-1]
+
+    @property
+    def subject(self) -> str:
+        return f"{len(self.landing)} tasks" if self.landing[1:] else self.record.branch
 
 
 def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder]) -> UndoPlan:
-    """Plan to undo the last merge that its target branch still contains. Raises SotError if there is none.
+    """Plan to undo the last landing that its target branch still contains. Raises SotError if there is none.
 
     `folder` is any checkout of the repository.
     """
     try:
         repo = plans.find_repository(folder)
         top, common = repo.main.path, git.find_common_git_folder(folder)
-        record = next(
-            (
-                item
-                for item in reversed(records.read_merge_records(home, common))
-                if records.is_merge_in_target_branch(top, item)
-            ),
-            None,
-        )
+        merges = records.read_merge_records(home, common)
+        record = next((item for item in reversed(merges) if records.is_merge_in_target_branch(top, item)), None)
         if record is None:
             raise RefusedError(f"There is no merge to undo in {repo.project_path}")
+        step = (record.target, record.old, record.new)
+        landing = {item.branch: item for item in merges if (item.target, item.old, item.new) == step}.values()
         changes = inspection.list_changed_paths(top, record.new, record.old)
         state = targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
-        is_removed = not plans.read_branch_tip(top, record.branch)
-        return UndoPlan(
-            repo, common, record, _find_reason_merge_cannot_be_undone(repo, record) or state.blocker, state.folder,
-            state.interrupted, restores_branch=is_removed,
-            restores_worktree=is_removed and bool(record.origin) and not os.path.lexists(record.folder),
-        )  # fmt: skip
+        removed = tuple(item for item in landing if not plans.read_branch_tip(top, item.branch))
+        plan = UndoPlan(repo, common, tuple(landing), state.blocker, state.folder, state.interrupted, removed)
+        return plan._replace(blocker=_find_reason_merge_cannot_be_undone(plan) or state.blocker)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
 
 
-def _find_reason_merge_cannot_be_undone(repo: Repository, record: records.MergeRecord) -> str:
-    top, advice = repo.main.path, "Use git revert instead"
+def _lacks_worktree(record: records.MergeRecord) -> bool:
+    return bool(record.origin) and not os.path.lexists(record.folder)
+
+
+def _find_reason_merge_cannot_be_undone(plan: UndoPlan) -> str:
+    repo, record, top, advice = plan.repo, plan.record, plan.repo.main.path, "Use git revert instead"
     unaffected = {git.to_full_ref_name(record.target), *record.earlier_refs.split()}
     refs = [ref for ref in records.list_refs_containing_commit(top, record.new) if ref not in unaffected]
     if record.new == record.tip:  # the agent's own branch may have been pushed since
         refs = [ref for ref in refs if ref.split("/", 3)[3:] != [record.branch] or not ref.startswith("refs/remotes/")]
     if pushed := [ref for ref in refs if ref.startswith("refs/remotes/") and not ref.endswith("/HEAD")]:
-        return f"The merge of {record.branch} has been pushed to {pushed[0].removeprefix('refs/remotes/')}. {advice}"
+        return f"The merge of {plan.subject} has been pushed to {pushed[0].removeprefix('refs/remotes/')}. {advice}"
     if plans.read_branch_tip(top, record.target) != record.new:
-        return f"{record.target} has newer commits on top of the merge of {record.branch}. {advice}"
+        return f"{record.target} has newer commits on top of the merge of {plan.subject}. {advice}"
     built_on_it = [ref.split("/", 2)[2] for ref in refs] + [
         tree.path
         for tree in (repo.main, *repo.linked)
         if tree.head and not tree.branch and git.run(top, "merge-base", "--is-ancestor", record.new, tree.head).ok
     ]
-    return f"{built_on_it[0]} is built on the merge of {record.branch}. {advice}" if built_on_it else ""
+    return f"{built_on_it[0]} is built on the merge of {plan.subject}. {advice}" if built_on_it else ""
 
 
 def format_undo_title(plan: UndoPlan) -> str:
-    return f"Undo the {plan.record.method} of {plan.record.branch} into {plan.record.target}"
+    return f"Undo the {plan.record.method} of {plan.subject} into {plan.record.target}"
 
 
 def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
     """Describe for the user everything that undoing a merge will do, as (label, text) pairs."""
-    record = plan.record
-    restored = f"Branch {record.branch}" + f" and {record.folder}" * plan.restores_worktree
+    record, folders = plan.record, [item.folder for item in plan.removed if _lacks_worktree(item)]
+    restored = f"Branch {record.branch}" + f" and {record.folder}" * bool(folders)
+    if plan.landing[1:]:
+        names = worktrees.join_names_with_limit([item.branch for item in plan.removed])
+        restored = names + ", with their worktrees" * bool(folders)
     merged_at = format_time(parse_timestamp(record.at) or 0) or record.at
     requester = "you" if record.requester.startswith("the user") else record.requester
     details = [
         ("Merged", f"{merged_at} by {requester}"),
         ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
         ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
-        ("Restores", restored if plan.restores_branch else ""),
-        ("", _RESUME_HINT if plan.restores_worktree else ""),
+        ("Restores", restored if plan.removed else ""),
+        ("", _RESUME_HINT if folders else ""),
         ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),
     ]
     return [(label, text) for label, text in details if text]
@@ -129,7 +137,7 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
                 result = _restore_state_before_merge(plan)
     except (SotError, OSError) as error:
         result = MergeResult(ok=False, message=describe_error(error), failure=MergeFailureReason.ERROR)
-    text = result.message if result.ok else f"the merge of {record.branch} was not undone: {result.message}"
+    text = result.message if result.ok else f"the merge of {shown.subject} was not undone: {result.message}"
     log_merge_event(context, shown.repo.project_path, text, good=result.ok)
     return result
 
@@ -137,28 +145,34 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
 def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
     record, top = plan.record, plan.repo.main.path
     remove_worktree.save_commit_as_backup_ref(top, UNDONE_REFS, record.target, record.new)
-    if plan.restores_branch:
-        git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.branch), record.tip, "")
+    for item in plan.removed:
+        git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(item.branch), item.tip, "")
     if plan.target_folder:
         fast_forward.rewind_branch(plan.target_folder, record.target, record.new, record.old)
     else:
         git.read_output(
             top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
         )
-    message = f"Undid the {record.method} of {record.branch}: {record.target} is at {record.old[:12]} again"
-    try:
-        if git.run(top, "merge-base", "--is-ancestor", record.tip, git.to_full_ref_name(record.branch)).ok:
-            # The branch has these commits, and this ref would say that they are merged.
-            git.read_output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{record.branch}/{record.tip}")
-        else:
-            message += f". The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"
-        if plan.restores_worktree:
-            _recreate_worktree(top, record)
-            message += f". Its branch and {record.folder} are back. {_RESUME_HINT}"
-        elif plan.restores_branch:
-            message += ". Its branch is back"
-    except (SotError, OSError) as error:
-        message += f". Its work is on {record.branch}, but restoring the rest failed: {describe_error(error)}"
+    message = f"Undid the {record.method} of {plan.subject}: {record.target} is at {record.old[:12]} again"
+    folders, notes = [item for item in plan.removed if _lacks_worktree(item)], dict[str, None]()
+    for item in plan.landing:
+        try:
+            if git.run(top, "merge-base", "--is-ancestor", item.tip, git.to_full_ref_name(item.branch)).ok:
+                # The branch has these commits, and this ref would say that they are merged.
+                git.read_output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{item.branch}/{item.tip}")
+            else:
+                notes[f"The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"] = None
+            if item in folders:
+                _recreate_worktree(top, item)
+        except (SotError, OSError) as error:
+            notes[f"Its work is on {item.branch}, but restoring the rest failed: {describe_error(error)}"] = None
+            folders = [other for other in folders if other != item]
+    if folders:
+        restored = f"{len(folders)} worktrees" if plan.landing[1:] else f"Its branch and {record.folder}"
+        notes[f"{restored} are back. {_RESUME_HINT}"] = None
+    elif plan.removed:
+        notes["Their branches are back" if plan.landing[1:] else "Its branch is back"] = None
+    message = ". ".join((message, *notes))
     return MergeResult(ok=True, message=message, commit=record.old, previous_commit=record.new)
 
 

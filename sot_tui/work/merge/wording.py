@@ -95,7 +95,9 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
     if not commits_first:  # otherwise the new commit may be the fix
         if not plan.result.tree and not _might_git_resolve_conflicts(plan, options):
             prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
-            return build_failed_merge_result(MergeFailureReason.CONFLICT, describe_conflict(plan, ()), prompt)
+            return build_failed_merge_result(
+                MergeFailureReason.CONFLICT, describe_conflict(plan, plan.result.conflicts), prompt
+            )
         if any(plan.defects):
             prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
             return build_failed_merge_result(
@@ -110,19 +112,18 @@ def _find_blocker_in_target_branch(plan: MergePlan, options: MergeOptions) -> Me
         message = (
             f"{plan.source.branch} has commits from the remote's {plan.target}. Pull {plan.target} first, or merge"
         )
-    if options.method == MERGE and plan.is_fast_forward_only and (plan.commits_behind_target or options.message):
+    needs_commit = plan.commits_behind_target or plan.commits.has_merges or options.message
+    if options.method == MERGE and plan.is_fast_forward_only and needs_commit:
         message = "The git setting merge.ff allows no merge commit. Squash or rebase"
     return MergeResult(ok=False, message=message, failure=MergeFailureReason.BLOCKED) if message else None
 
 
 def _might_git_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether a rebase, rerere or a merge option might resolve the conflicts that the plan predicts."""
-    return (
-        options.method == REBASE
-        or plan.uses_rerere
-        or bool(plan.configured_git_merge_options)
-        or "pull.twohead" in plan.config
-    )
+    if plan.replays_commits(options):
+        return options.method == REBASE
+    has_means = plan.uses_rerere or plan.configured_git_merge_options or "pull.twohead" in plan.config
+    return bool(has_means) and not plan.result.differs_from_git
 
 
 def describe_merge_blocker(plan: MergePlan, options: MergeOptions) -> str:
@@ -142,9 +143,8 @@ def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
 
 
 def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
-    return f"{plan.source.branch} conflicts with {plan.target}" + (
-        f" in {join_names_with_limit(files, 3)}" if files else ""
-    )
+    cause = "builds on work that was dropped" if plan.conflicts_with_dropped_work else f"conflicts with {plan.target}"
+    return f"{plan.source.branch} {cause}" + (f" in {join_names_with_limit(files, 3)}" if files else "")
 
 
 def describe_merge_result_defects(plan: MergePlan, defects: MergeResultDefects) -> str:
@@ -200,9 +200,8 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
             PlanFact("Keeps", branch_and_folder, FactRole.ROUTINE),
             PlanFact("Reason", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
         ]
-    rewrites = (
-        options.method == SQUASH or (options.method == REBASE and plan.commits_behind_target) or plan.commits.stacked_on
-    )
+    is_replayed = plan.replays_commits(options) and (plan.commits_behind_target or plan.commits.has_borrowed)
+    rewrites = plan.choose_method(options) == SQUASH or is_replayed
     if plan.commits.earlier_tips or (rewrites and has_work_to_merge(plan, options)):
         details.append(PlanFact("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}", FactRole.ROUTINE))
     return [fact for fact in details if fact.text]
@@ -218,12 +217,17 @@ def _list_commands(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     check = settings.check if options.check else ""
     sets_up = check or plan.hooks_to_run(options)
     return [
+        *(PlanFact("Lock file", describe_relocking(*lock[:2]), FactRole.COMMAND) for lock in plan.result.lock_files),
         PlanFact("Set-up", settings.setup if sets_up else "", FactRole.COMMAND),
         PlanFact("Check", check if settings.check else "Not set, so this work is not tested", FactRole.COMMAND),
         PlanFact(
             "Teardown", settings.teardown if sets_up or will_remove_worktree(plan, options) else "", FactRole.COMMAND
         ),
     ]
+
+
+def describe_relocking(path: str, command: str) -> str:
+    return f"{path} is regenerated with `{command}`"
 
 
 def _describe_file_choice(plan: MergePlan) -> list[PlanFact]:
@@ -246,7 +250,7 @@ def describe_added_commits(plan: MergePlan, options: MergeOptions) -> tuple[str,
 
 def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     hooks = plan.hooks_to_run(options)
-    conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts) or "In renamed folders"
+    conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts)
     if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
     if plan.will_commit_uncommitted_files(options):
@@ -262,7 +266,8 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
             join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; "),
             FactRole.ROUTINE,
         ),
-        PlanFact("Stacked", "Only its own commits are copied" * (plan.leaves_out_snapshot and options.method == MERGE)),
+        PlanFact("Stacked", _describe_stacking(plan, options)),
+        *(PlanFact("Changelog", f"{path}: the entries of both sides are kept") for path in plan.result.changelogs),
         PlanFact(
             "Conflicts",
             conflicts if plan.commit_subjects else "",
@@ -280,6 +285,12 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
             FactRole.NOTABLE if plan.interrupted else FactRole.ROUTINE,
         ),
     ]
+
+
+def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:
+    if plan.choose_method(options) != options.method:
+        return "It is squashed, to leave out the commits that it only started from"
+    return "Only its own commits are copied" * (plan.commits.has_borrowed and options.method == MERGE)
 
 
 def describe_updated_folder(folder: str, *, is_interrupted: bool) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import shlex
 from enum import Enum
+from itertools import count
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -206,9 +207,12 @@ def _complete_plan_from_github_reply(
     )
     own = push.list_commits_in_range(top, [checkout.head], filter(None, [base_tip, local_base]))
     status = git.read_output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
-    push_plan = push.plan_push(
-        checkout, remote, branch, remote_refs, push.TargetRepositoryBranchTips(base_tip, public_tips)
-    )
+    tips = push.TargetRepositoryBranchTips(base_tip, public_tips)
+    push_plan = push.plan_push(checkout, remote, branch, remote_refs, tips)
+    if not existing and push.is_name_of_other_work(checkout, push_plan, base_tip):
+        taken = {name.removeprefix("refs/heads/") for name in remote_refs}
+        free = next(name for number in count(2) if (name := f"{branch}-{number}") not in taken)
+        push_plan = push.plan_push(checkout, remote, free, remote_refs, tips)
     plan = plan._replace(
         base=base,
         push=push_plan,

@@ -11,7 +11,7 @@ import re
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, project, timed_process
+from sot_tui.work import git, project, timed_process, worktrees
 from sot_tui.work.branches import refs
 from sot_tui.work.pulls import matching
 
@@ -154,6 +154,14 @@ def plan_push(
         replaced=replaced,
         may_replace=bool(replaced) and _is_force_push_safe(checkout, remote_tip, base_tip),
     )  # fmt: skip
+
+
+def is_name_of_other_work(checkout: Checkout, plan: PushPlan, base_tip: str) -> bool:
+    """Return whether the remote branch is that of an earlier task with the same name: the two never shared a commit."""
+    if not (plan.replaced and checkout.branch.startswith(worktrees.BRANCH_PREFIX)):
+        return False
+    own = list_commits_in_range(checkout.top, matching.list_former_branch_tips(checkout), [base_tip])
+    return set(own).isdisjoint(list_commits_in_range(checkout.top, [plan.remote_tip], [base_tip]))
 
 
 def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> bool:

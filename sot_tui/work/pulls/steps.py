@@ -12,7 +12,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.values import DRAFT, FAILED_CHECK, MERGED, OPEN, PullRequest
 from sot_tui.work import gh, remove_worktree
 from sot_tui.work.branches.landed import SQUASHED_REFS
-from sot_tui.work.merge import build, cleanup
+from sot_tui.work.merge import cleanup, workbench
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merge.merge_log import log_merge_event
 from sot_tui.work.pulls import description, feedback, push, wording
@@ -81,7 +81,7 @@ def _validate_and_run_pull_request_step(
     try:
         _raise_if_options_are_invalid(shown, options)
         if checking := options.check and shown.checking:
-            build.run_project_check_on_commit(context, checking, shown.checkout.head)
+            workbench.run_project_check_on_commit(context, checking, shown.checkout.head)
         plan = shown
         if checking or not is_fresh:
             plan = plan_pull_request(context.home, shown.folder, context.list_occupants(), shown.into)

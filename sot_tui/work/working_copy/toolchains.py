@@ -11,7 +11,7 @@ from sot_tui.base.text_encoding import decode_text
 from sot_tui.work import git
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
     from typing import Any
 
 _MAX_MANIFEST_BYTES = 1 << 20
@@ -72,6 +72,9 @@ class Toolchain(NamedTuple):
     markers: tuple[str, ...]
     """It matches a folder that tracks one of these files."""
     propose: Callable[[ProjectFolder], ProposedCommands]
+    lock_files: tuple[str, ...] = ()
+    relock: str = ""
+    """Brings a lock file in line with its manifests, without upgrading anything."""
 
 
 def _choose_python_tests(folder: ProjectFolder) -> str:
@@ -159,20 +162,48 @@ def _propose_make(folder: ProjectFolder) -> ProposedCommands:
 
 
 _NPM_TESTS = ("npm test", "npm test --workspaces --if-present")
+_NPM_LOCKS = ("package-lock.json", "npm-shrinkwrap.json")
 TOOLCHAINS = (
-    Toolchain("python", ("uv.lock",), _propose_uv),
-    Toolchain("python", ("poetry.lock",), _propose_poetry),
-    Toolchain("python", ("pyproject.toml", "setup.py", "requirements.txt", "requirements-dev.txt"), _propose_pip),
-    Toolchain("node", ("pnpm-lock.yaml",), _node("pnpm install --frozen-lockfile", "pnpm test", "pnpm -r test")),
+    Toolchain("python", ("uv.lock",), _propose_uv, ("uv.lock",), "uv lock"),
     Toolchain(
-        "node", (".yarnrc.yml",), _node("yarn install --immutable", "yarn test", "yarn workspaces foreach -A run test")
+        "python", ("poetry.lock",), _propose_poetry,
+        ("poetry.lock",), "poetry lock $(poetry lock --help | grep -o -m1 -e --no-update)",  # Poetry 1 needs it
     ),
-    Toolchain("node", ("yarn.lock",), _node("yarn install --frozen-lockfile", "yarn test", "yarn workspaces run test")),
-    Toolchain("node", ("package-lock.json", "npm-shrinkwrap.json"), _node("npm ci", *_NPM_TESTS)),
+    Toolchain("python", ("pyproject.toml", "setup.py", "requirements.txt", "requirements-dev.txt"), _propose_pip),
+    Toolchain(
+        "node", ("pnpm-lock.yaml",), _node("pnpm install --frozen-lockfile", "pnpm test", "pnpm -r test"),
+        ("pnpm-lock.yaml",), "pnpm install --lockfile-only --no-frozen-lockfile --ignore-scripts",
+    ),
+    Toolchain(
+        "node", (".yarnrc.yml",), _node("yarn install --immutable", "yarn test", "yarn workspaces foreach -A run test"),
+        ("yarn.lock",), "yarn install --no-immutable --mode update-lockfile",
+    ),
+    Toolchain(
+        "node", ("yarn.lock",), _node("yarn install --frozen-lockfile", "yarn test", "yarn workspaces run test"),
+        ("yarn.lock",), "yarn install --ignore-scripts",
+    ),
+    Toolchain(
+        "node", _NPM_LOCKS, _node("npm ci", *_NPM_TESTS), _NPM_LOCKS, "npm install --package-lock-only --ignore-scripts"
+    ),
     Toolchain("node", ("package.json",), _node("npm install --no-package-lock", *_NPM_TESTS)),
-    Toolchain("rust", ("Cargo.toml",), lambda _: ProposedCommands("cargo fetch", "cargo test --workspace")),
-    Toolchain("go", ("go.mod",), lambda _: ProposedCommands("go mod download", "go test ./...")),
-)
+    Toolchain(
+        "rust", ("Cargo.toml",), lambda _: ProposedCommands("cargo fetch", "cargo test --workspace"),
+        ("Cargo.lock",), "cargo update --workspace",
+    ),
+    Toolchain(
+        "go", ("go.mod",), lambda _: ProposedCommands("go mod download", "go test ./..."), ("go.sum",), "go mod tidy"
+    ),
+)  # fmt: skip
+
+
+def is_lock_file(path: str) -> bool:
+    return any(os.path.basename(path) in tool.lock_files for tool in TOOLCHAINS)
+
+
+def find_lock_command(path: str, siblings: Collection[str]) -> str:
+    """Return the command that regenerates a lock file, given the names of the files beside it, or ""."""
+    tools = (tool for tool in TOOLCHAINS if os.path.basename(path) in tool.lock_files)
+    return next((tool.relock for tool in tools if any(name in siblings for name in tool.markers)), "")
 
 
 def propose_commands(top: str) -> ProposedCommands:

@@ -109,8 +109,8 @@ def merge_in_the_morning(window, count):
     window.type("is:passed")
     window.wait_for_text_gone("blog/stays")
     window.press("Enter", "Home", *["+", "j"] * count, "M")
-    window.wait_for_text(f"Merge {count} branches")
-    window.wait_for_text("● commit first")
+    window.wait_for_text(f"Merge {count} tasks")
+    window.wait_for_text("Yes, merge")
     window.press("y")
 
 

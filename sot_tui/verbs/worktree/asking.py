@@ -1,0 +1,74 @@
+"""Sends what stopped a merge back to its agents, for `sot-tui merge --ask-agent`."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+from sot_tui.session import user_check
+from sot_tui.verbs import send
+from sot_tui.verbs.shared.console import print_result
+from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
+from sot_tui.wire.prompts import send_prompt
+from sot_tui.work.merge.context import MergeFailureReason
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.session.identity import SessionIdentity
+    from sot_tui.work.merge.context import MergeResult
+
+
+def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeResult]], method: str) -> bool:
+    """Have the engine prompt several agents, each on top of the last. Return False if not all of them can be."""
+    engine = _find_engine_for_prompts(home)
+    if not engine or not all(agent.accepts_prompts for agent, _ in staying):
+        return False
+    tasks = [
+        {"agent": agent.id, "prompt": result.fix_prompt, "is_conflict": result.failure is MergeFailureReason.CONFLICT}
+        for agent, result in staying
+    ]
+    outcome = engine.run_command("send_back", id=os.urandom(8).hex(), tasks=tasks, method=method)
+    print_result(sanitize_line(outcome["sentence"]))
+    return True
+
+
+def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView, task: str) -> None:
+    """Send a task as the user's prompt or, failing that, as a message. Raises RefusedError."""
+    if agent.accepts_prompts and (engine := _find_engine_for_prompts(home)):
+        print_result(sanitize_line(send_prompt(engine.run_command, agent.id, task)["sentence"]))
+    elif agent.is_registered:
+        _send_task_as_message(home, caller, agent.address, task)
+    else:
+        raise RefusedError(f"The task was not sent: {agent.mention} has no address")
+
+
+def _find_engine_for_prompts(home: CommHome) -> LocalEngineClient | None:
+    """Return the engine, unless none is running or this command was not run by the user."""
+    engine = LocalEngineClient(home, os.environ)
+    if not engine.endpoint or user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
+        return None
+    return engine
+
+
+def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, task: str) -> None:
+    """Send `task` to an agent as a mail message.
+
+    The sender is the session that runs this command. If that session is not registered, or is itself the recipient, the
+    sender is the user.
+    """
+    if caller.name and caller.name != handle:
+        send.send_message(f"@{handle}", task)
+        return
+    try:
+        print_result(
+            sanitize_line(LocalEngineClient(home, os.environ).run_command("send", to=handle, text=task)["sentence"])
+        )
+    except EngineRefusal as refused:
+        if refused.code in {NOT_RUNNING, NOT_JOINED}:
+            raise RefusedError("The task has no sender. Open the dashboard, or run sot-tui join here") from refused
+        raise

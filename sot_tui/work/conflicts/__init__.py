@@ -1,0 +1,1 @@
+"""Resolves the conflicts that need no judgement: entries added to a changelog, and lock files."""

@@ -1,0 +1,111 @@
+"""Puts the tasks of a landing in order, and forecasts which of them land together. No ref or file changes."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.git.landing import LandingForecast
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import changes, git, worktrees
+from sot_tui.work.branches import stacked
+from sot_tui.work.conflicts.changelog import is_changelog
+from sot_tui.work.merge import dry_run, uncommitted, wording
+from sot_tui.work.merge.context import MergeFailureReason
+from sot_tui.work.merge.plan import MERGE, MergeOptions
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.work.merge.plan import MergePlan
+
+
+def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:
+    """Return the plans by their position, with each follower after its base. It gets the same target as that base."""
+    owners = {(plan.common, plan.source.branch): position for position, plan in enumerate(plans)}
+    ordered: dict[int, MergePlan] = {}
+
+    def add_after_base(position: int, followers: frozenset[int]) -> MergePlan:
+        if position not in ordered:
+            plan = plans[position]
+            if (owner := owners.get((plan.common, plan.own_base))) is not None and owner not in {position, *followers}:
+                base = add_after_base(owner, followers | {position})
+                if plan.target == plan.own_base:
+                    plan = plan._replace(
+                        target=base.target, target_folder=base.target_folder, target_blocker=base.target_blocker
+                    )
+            ordered[position] = plan
+        return ordered[position]
+
+    for position in range(len(plans)):
+        add_after_base(position, frozenset())
+    return ordered
+
+
+def is_left_behind(plan: MergePlan, ordered: Sequence[MergePlan]) -> bool:
+    """Return whether a task follows one that is not among `ordered`, so that it would only be merged into that one."""
+    is_task = plan.target.startswith(worktrees.BRANCH_PREFIX)
+    return is_task and any(other.common == plan.common and other.target != plan.target for other in ordered)
+
+
+def describe_missing_base(plan: MergePlan) -> str:
+    return f"It follows {plan.target}, which is not in this landing"
+
+
+def forecast_landing(ordered: Mapping[str, MergePlan], *, commits_first: bool) -> dict[str, LandingForecast]:
+    """Merge the plans one after the other in memory. `commits_first` includes the uncommitted files."""
+    trials: dict[tuple[str, str], _Trial] = {}
+    forecasts = {}
+    for key, plan in ordered.items():
+        trial = trials.setdefault((plan.common, plan.target), _Trial())
+        try:
+            forecasts[key] = trial.add(key, plan, commits_first=commits_first and bool(plan.uncommitted_files))
+        except (SotError, OSError) as error:
+            forecasts[key] = LandingForecast(untried=describe_error(error))
+        if forecasts[key].stays:
+            trial.staying[plan.source.branch] = key
+    return forecasts
+
+
+class _Trial:
+    """The merges into one target."""
+
+    def __init__(self) -> None:
+        self.staying: dict[str, str] = {}
+        """The key of each branch that will not land."""
+        self._tip, self._snapshots = "", list[str]()
+        self._changed_by: dict[str, list[str]] = {}
+
+    def add(self, key: str, plan: MergePlan, *, commits_first: bool) -> LandingForecast:
+        top, head = plan.source.path, plan.source.head
+        if plan.own_base in self.staying:
+            return LandingForecast(follows=self.staying[plan.own_base])
+        if not (plan.commit_subjects or plan.commits.reverted or commits_first):
+            return LandingForecast(has_changes=False)
+        is_borrowing = any(item in self._snapshots for item in (plan.commits.stacked_on, *dict(plan.commits.snapshots)))
+        judged = plan._replace(target_blocker="") if is_borrowing else plan
+        blocker = wording.find_merge_blocker(judged, MergeOptions(MERGE, commit_message="Trial" * commits_first))
+        if blocker and (blocker.failure is not MergeFailureReason.CONFLICT or plan.commits.reverted):
+            return LandingForecast(problem=blocker.message)
+        if commits_first:
+            paths = filter(os.path.lexists, (f"{top}/{name}" for name in plan.uncommitted_files))
+            if any(os.lstat(path).st_size > changes.MAX_FILE_BYTES for path in paths):
+                return LandingForecast(untried="an uncommitted file is too large")
+            head = dry_run.commit_tree(top, uncommitted.write_tree(top, plan.uncommitted_files), head)
+        onto = self._tip or plan.commits.start
+        earlier = (*plan.commits.earlier_tips, *plan.work_tree.dropped, *self._snapshots)
+        result = dry_run.compute_trial_merge(plan.checkout, onto, head, earlier)
+        if not result.tree:
+            others = dict.fromkeys(other for path in result.conflicts for other in self._changed_by.get(path, ()))
+            return LandingForecast(result.conflicts, tuple(others) or (plan.target,))
+        self._tip = dry_run.commit_tree(top, result.tree, onto, head)
+        left_out = plan.unchosen_files if commits_first else plan.files_left_out
+        self._snapshots += stacked.list_superseded_snapshots(top, plan.source.branch, left_out)
+        changed = git.read_nul_separated_output(top, "diff-tree", "-r", "-z", "--name-only", onto, result.tree)
+        for path in changed:
+            self._changed_by.setdefault(path, []).append(key)
+        return LandingForecast(
+            changelogs=tuple(filter(is_changelog, changed)),
+            merged_changelogs=result.changelogs,
+            relocking=tuple(wording.describe_relocking(lock.path, lock.command) for lock in result.lock_files),
+        )

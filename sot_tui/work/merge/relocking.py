@@ -1,0 +1,68 @@
+"""Regenerates a merge's conflicting lock files in the scratch worktree, with the project's own tool."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import git, tree_edits
+from sot_tui.work.conflicts import lock_files, mechanical
+from sot_tui.work.merge import inspection, prompts, wording
+from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError, run_cancellable_command
+from sot_tui.work.shell.commands import prepare_command
+from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merge.plan import MergePlan
+    from sot_tui.work.merge.scratch import ScratchWorktree
+
+
+def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, method: str) -> MergePlan:
+    """Return the scratch worktree's plan, with the new lock files in its result. Raises MergeStoppedError."""
+    plan, files = scratch.plan, {}
+    reader = GitReader(plan.source.path, git.WRITE_TIMEOUT_S)
+    scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree)
+    scratch.add_ignored_files_and_submodules()  # such as an .npmrc
+    for lock in plan.result.lock_files:
+        base, ours, theirs = (mechanical.read_blob(reader, blob) for blob in lock.versions)
+        folder = os.path.dirname(path := f"{scratch.path}/{lock.path}")
+        argv, environ = prepare_command(lock.command, scratch.command_environ, folder)
+        code, output = 0, list[str]()
+        for draft in _list_drafts(base, ours, theirs):
+            with open(path, "wb") as file:
+                file.write(os.fsencode(draft))
+            code, output = run_cancellable_command(context, argv, folder, environ)
+            with open(path, "rb") as file:
+                result = file.read()
+            if not code and lock_files.keeps_both_sides(base, ours, theirs, os.fsdecode(result)):
+                blob = git.read_output(plan.source.path, "hash-object", "-w", "--stdin", stdin_data=result)
+                files[lock.path] = mechanical.PLAIN_FILE + blob
+                break
+        else:
+            cause = f"failed (exit {code})" if code else "would not keep the versions that both sides chose"
+            message = f"{wording.describe_conflict(plan, [lock.path])}, and `{lock.command}` {cause}"
+            prompt = prompts.build_resolve_conflicts_prompt(plan, [lock.path], method)
+            raise MergeStoppedError(MergeFailureReason.CONFLICT, message, prompt, output)
+    scratch.run_git_without_hooks("reset", "--quiet", "--hard")
+    tree = tree_edits.replace_files_in_tree(reader, plan.result.tree, files)
+    changes = tuple(inspection.list_changed_paths(plan.source.path, plan.onto, tree))
+    return plan._replace(result=plan.result._replace(tree=tree), changes=changes)
+
+
+def _list_drafts(base: str, ours: str, theirs: str) -> Iterator[str]:
+    """Yield texts with the versions of both sides, for the tool to start from. From one side alone it would upgrade."""
+    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
+
+    if by_package := lock_files.merge_package_tables(base, ours, theirs):
+        yield by_package
+        return
+    with TemporaryDirectory(prefix="sot-lock-") as folder:
+        for name, text in (("ours", ours), ("base", base), ("theirs", theirs)):
+            with open(f"{folder}/{name}", "wb") as file:
+                file.write(os.fsencode(text))
+        for style in ("--diff3", "--no-diff3", "--union"):  # npm, pnpm and Yarn read conflict markers
+            args = ("-c", "merge.conflictStyle=merge", "merge-file", "-p", style, "ours", "base", "theirs")
+            yield os.fsdecode(git.run(folder, *args).out)

@@ -1,0 +1,119 @@
+"""Plans how the tasks that did not land go back to their agents, so that they can all land in the next round.
+
+Tasks that change the same files form a chain: each merges the branch of the one before it, once that has returned. Had
+they all merged only the target, the first to land would undo the resolutions of the others.
+"""
+
+from __future__ import annotations
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+from sot_tui.work.branches import base_branch
+from sot_tui.work.conflicts.changelog import is_changelog
+from sot_tui.work.merge import prompts
+from sot_tui.work.review.objects import ReviewDiffReader
+from sot_tui.work.review.store import ReviewStore
+from sot_tui.work.review.values import ReviewedVersion
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.work.changes import GitSnapshot
+
+
+class StayingTask(NamedTuple):
+    branch: str
+    base: str
+    files: frozenset[str]
+    has_prompt: bool
+    """Otherwise it was held only because its base stayed."""
+    can_follow: bool = True
+    """Whether its worktree is ours, so that it can be given another base."""
+
+
+def chain_tasks(tasks: Sequence[StayingTask], changed_on_target: frozenset[str]) -> dict[int, int | None]:
+    """Return the position of each task to prompt, with that of the one whose work it builds on. No I/O.
+
+    A held follower is prompted only if its files are changed by the target, or by a task other than those below it.
+    """
+    positions = {task.branch: position for position, task in enumerate(tasks)}
+    below: list[set[int]] = []
+    for position, task in enumerate(tasks):
+        base = positions.get(task.base, position)
+        below.append({base, *below[base]} if base < position else set())
+    prompted: set[int] = set()
+    for position, task in enumerate(tasks):
+        others = (
+            other.files
+            for at, other in enumerate(tasks)
+            if at not in {position, *below[position]} and position not in below[at]
+        )
+        is_crossed = bool(task.files & changed_on_target.union(*others))
+        if task.has_prompt or (is_crossed and any(tasks[at].has_prompt for at in below[position])):
+            prompted |= {position, *below[position]}
+    chains: list[set[int]] = []
+    for position in sorted(prompted):
+        related = {at for at in prompted if tasks[at].files & tasks[position].files} | below[position]
+        joined = [chain for chain in chains if chain & related]
+        chains = [*(chain for chain in chains if chain not in joined), {position}.union(*joined)]
+    order: dict[int, int | None] = {}
+    for chain in map(sorted, chains):
+        last = None
+        for position in chain:
+            order[position] = last if tasks[position].can_follow or not tasks[position].has_prompt else None
+            last = position if order[position] == last else last
+    return dict(sorted(order.items()))
+
+
+class ReturningTask(NamedTuple):
+    folder: str
+    prompt: str
+    is_conflict: bool
+
+
+def prepare_round(
+    environ: Mapping[str, str], tasks: Sequence[ReturningTask], method: str
+) -> dict[int, tuple[str, int | None]]:
+    """Return the prompt for each task that needs one, and the task to wait for. Raises SotError or OSError.
+
+    Each one's present work counts as seen from now on, so that its next review shows only what the agent resolved.
+    """
+    reader = ReviewDiffReader(environ, writes=True)
+    try:
+        snapshots = [reader.take_snapshot(task.folder) for task in tasks]
+    finally:
+        reader.close()
+    if unread := next((snapshot for snapshot in snapshots if snapshot.files is None), None):
+        raise UnreadableError(unread.notes[-1])
+    origins = [base_branch.read_worktree_origin(snapshot.work_tree.git_folder) for snapshot in snapshots]
+    staying = [
+        StayingTask(snapshot.work_tree.branch, snapshot.base, _list_files(snapshot), bool(task.prompt), bool(origin))
+        for task, snapshot, origin in zip(tasks, snapshots, origins, strict=True)
+    ]
+    on_target = frozenset[str]().union(
+        *(_list_changes_of_base(item) for item, task in zip(snapshots, tasks, strict=True) if task.prompt)
+    )
+    steps: dict[int, tuple[str, int | None]] = {}
+    for position, after in chain_tasks(staying, on_target).items():
+        task, snapshot, origin = tasks[position], snapshots[position], origins[position]
+        prompt = task.prompt
+        if after is not None:
+            branch = staying[after].branch
+            prompt = prompts.build_follow_prompt(branch, method, "" if task.is_conflict else task.prompt)
+            if origin and branch != snapshot.base:
+                base_branch.write_worktree_origin(snapshot.work_tree.git_folder, origin._replace(builds_on=branch))
+        seen = ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch)
+        ReviewStore(environ, task.folder).save_last_reviewed_version(seen)
+        steps[position] = prompt, after
+    return steps
+
+
+def _list_files(snapshot: GitSnapshot) -> frozenset[str]:
+    paths = (path for file in snapshot.files or () for path in (file.path, file.old_path))
+    return frozenset(path for path in paths if path and not is_changelog(path))
+
+
+def _list_changes_of_base(snapshot: GitSnapshot) -> list[str]:
+    args = ("diff-tree", "-r", "-z", "--name-only", snapshot.fork, snapshot.base_commit)
+    return git.read_nul_separated_output(snapshot.work_tree.top, *args) if snapshot.base_commit else []

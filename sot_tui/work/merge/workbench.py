@@ -1,0 +1,139 @@
+"""Builds merges one after the other in the scratch worktree, and checks their results there."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import git
+from sot_tui.work.merge import dry_run, inspection, locking, passed_trees, relocking
+from sot_tui.work.merge.build import BuiltMergeCommit, MergeCommitBuilder, is_plain_fast_forward
+from sot_tui.work.merge.checking import ScratchCommands
+from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.work.merge.scratch import ScratchWorktree
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Self
+
+    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merge.plan import MergeOptions, MergePlan
+
+
+class Workbench:
+    """Use it in a `with` statement, under the repository's merge lock. Failures raise MergeStoppedError.
+
+    The scratch worktree is reused from one build to the next, so the set-up that git's hooks need runs only once.
+    `plans` are all that will be built.
+    """
+
+    def __init__(self, context: MergeContext, plans: Sequence[MergePlan] = ()) -> None:
+        self._context, self._plans = context, plans
+        self._open: tuple[ScratchWorktree, ScratchCommands] | None = None
+        self._set_up_tree: str | None = None
+        """The tree on which the set-up last ran in the open scratch worktree; "" if that was none that could land."""
+        self._last_built = ""
+        """The commit that is checked out there, if no hook or tool has had the chance to edit its files."""
+
+    def __enter__(self) -> Self:
+        """Nothing is checked out until it is needed."""
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        """Run the teardown."""
+        self._close()
+
+    def build(self, plan: MergePlan, options: MergeOptions, base: tuple[str, str] | None) -> BuiltMergeCommit:
+        """Build a plan's commit. `base` is as in `ScratchCommands`."""
+        if is_plain_fast_forward(plan, options):
+            return BuiltMergeCommit(plan.source.head, plan.result.tree, plan.changes)
+        has_earlier_set_up = self._open is not None and bool(plan.settings.setup)
+        try:
+            return self._build(plan, options, base)
+        except MergeStoppedError as stopped:
+            self._close()
+            if not (has_earlier_set_up and stopped.result.failure is MergeFailureReason.REJECTED):
+                raise
+        except BaseException:
+            self._close()
+            raise
+        return self.build(plan, options, base)  # the hook may need what this branch adds to the set-up
+
+    def _build(self, plan: MergePlan, options: MergeOptions, base: tuple[str, str] | None) -> BuiltMergeCommit:
+        self._context.begin_stage(MergeStage.BUILDING)
+        scratch, commands = self._check_out(plan)
+        runs_hooks = bool(plan.hooks_to_run(options))
+        if plan.result.lock_files:
+            plan = scratch.plan = relocking.regenerate_lock_files(self._context, scratch, options.method)
+        if runs_hooks and self._set_up_tree is None:
+            self._set_up_for_hooks(scratch, commands, base)
+        if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
+            scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
+            self._set_up_tree = self._set_up_tree and ""
+        is_untouched = not (runs_hooks or plan.result.lock_files) and self._last_built == plan.commits.start
+        built = MergeCommitBuilder(scratch, plan, options).build()
+        self._last_built = built.commit * is_untouched
+        return built
+
+    def _set_up_for_hooks(
+        self, scratch: ScratchWorktree, commands: ScratchCommands, base: tuple[str, str] | None
+    ) -> None:
+        """Run the set-up on the files that the merge is predicted to produce, so that git hooks find their tools."""
+        plan, self._set_up_tree = scratch.plan, ""
+        if not plan.settings.setup:
+            scratch.add_ignored_files_and_submodules()
+            return
+        scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
+        commands.set_up(base)
+        scratch.run_git_without_hooks("reset", "--quiet", "--hard")
+        self._context.begin_stage(MergeStage.BUILDING)
+        self._set_up_tree = plan.result.tree
+
+    def check(self, plan: MergePlan, commit: str, tree: str, base: tuple[str, str] | None) -> None:
+        """Run the set-up and the check on a commit, which a failure blames on `plan`."""
+        began = self._context.home.clock.monotonic()
+        try:
+            is_open = self._open is not None
+            if self._open and self._last_built == commit:
+                scratch, commands = self._open
+            else:
+                scratch, commands = self._check_out(plan._replace(commits=plan.commits._replace(start=commit)))
+                if is_open:
+                    scratch.restore_files(keep_untracked=self._set_up_tree == tree)
+            scratch.plan = plan
+            if self._set_up_tree != tree:
+                commands.set_up(base)
+            commands.check(base)
+        finally:
+            self._close()  # the check may have changed anything there
+        passed_trees.record_duration(plan, self._context.home.clock.monotonic() - began)
+
+    def _check_out(self, plan: MergePlan) -> tuple[ScratchWorktree, ScratchCommands]:
+        if self._open and self._open[0].plan.hooks == plan.hooks:
+            self._open[0].continue_with(plan)
+        else:
+            self._close()
+            scratch = ScratchWorktree(self._context, plan, self._plans)
+            scratch.check_out_target_branch()
+            self._open, self._last_built = (scratch, ScratchCommands(self._context, scratch)), plan.commits.start
+        return self._open
+
+    def _close(self) -> None:
+        opened, self._open, self._set_up_tree = self._open, None, None
+        if opened:
+            opened[1].close()
+
+
+def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
+    """Run the project's set-up and check on one commit in the scratch worktree. Raises MergeStoppedError on failure."""
+    if plan.settings.check:
+        with locking.lock_repository(context, plan.common), Workbench(context) as bench:
+            on_branch = plan._replace(target=plan.source.branch, source=plan.source._replace(head=commit))
+            bench.check(on_branch, commit, "", (plan.target, plan.commits.fork))
+
+
+def check_predicted_result(context: MergeContext, plan: MergePlan) -> None:
+    """Run the set-up and the check on the tree that a plan predicts, without hooks. The caller holds the merge lock."""
+    commit, base, tree = plan.source.head, plan.commits.start, plan.result.tree
+    if git.read_output(plan.source.path, "rev-parse", f"{commit}^{{tree}}") != tree:
+        commit = dry_run.commit_tree(plan.source.path, tree, base, commit)
+    with Workbench(context) as bench:
+        bench.check(plan, commit, tree, (plan.target, base))

@@ -1,0 +1,91 @@
+"""The decisions of a landing that need no git."""
+
+from itertools import combinations
+
+import pytest
+
+from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
+from sot_tui.work.conflicts import lock_files
+from sot_tui.work.merge.landing import find_first_failure
+from sot_tui.work.merge.messages import add_task
+from sot_tui.work.merge.send_back import StayingTask, chain_tasks
+
+
+def land(count, fails):
+    """Land tasks as a landing does, and return those that are left with every set that was checked."""
+    tasks, good, checked = list(range(count)), 0, []
+
+    def passes(first):
+        checked.append(tasks[:first])
+        return not fails(set(tasks[:first]))
+
+    while (good := find_first_failure(good, len(tasks), passes)) is not None:
+        del tasks[good]
+    return tasks, checked
+
+
+@pytest.mark.parametrize("bad", range(20))
+def test_halving_when_one_of_twenty_fails_then_the_rest_is_checked_within_seven_runs(bad):
+    landed, checked = land(20, lambda tasks: bad in tasks)
+    assert (landed, landed in checked) == ([task for task in range(20) if task != bad], True)
+    assert len(checked) <= 7
+
+
+def test_halving_when_two_fail_only_together_then_the_later_one_stays():
+    for pair in combinations(range(9), 2):
+        landed, checked = land(9, set(pair).issubset)
+        assert (set(range(9)) - set(landed), landed in checked) == ({pair[1]}, True)
+
+
+def stay(branch, files, base="main", **facts):
+    return StayingTask(branch, base, frozenset(files), **{"has_prompt": base == "main", **facts})
+
+
+@pytest.mark.parametrize(
+    ("tasks", "order"),
+    [
+        ([stay("a", "x"), stay("b", "y"), stay("c", "x"), stay("d", "x")], {0: None, 1: None, 2: 0, 3: 2}),
+        ([stay("a", "x"), stay("b", "y"), stay("c", "xy")], {0: None, 1: 0, 2: 1}),
+        ([stay("a", "x"), stay("b", "y", "a"), stay("c", "x")], {0: None, 2: 0}),
+        ([stay("a", "x"), stay("b", "y", "a"), stay("c", "t", "b")], {0: None, 1: 0, 2: 1}),
+        ([stay("a", "x"), stay("b", "y", "a"), stay("c", "y")], {0: None, 1: 0, 2: 1}),
+        ([stay("a", "x"), stay("b", "x", can_follow=False), stay("c", "x")], {0: None, 1: None, 2: 0}),
+    ],
+)
+def test_round_when_tasks_share_files_then_each_builds_on_the_one_before(tasks, order):
+    assert chain_tasks(tasks, frozenset("t")) == order
+
+
+def test_summary_when_one_conflicts_then_it_names_the_file_and_the_other_task():
+    entry = LandingForecast(changelogs=("CHANGELOG.md",))
+    forecasts = {
+        "a": entry,
+        "b": entry._replace(merged_changelogs=entry.changelogs),
+        "c": LandingForecast(("shop/tax.py",), ("a",)),
+    }
+    assert summarize_landing(
+        forecasts, {"a": "Tax", "b": "B", "c": "Split"}, describe_check(is_checked=True, secs=41)
+    ) == [
+        ("2", "land together, after one check (about 41 s)"),
+        ("", "CHANGELOG.md: entries from 2 tasks are all kept"),
+        ("1", "stays: Split conflicts with Tax in shop/tax.py"),
+    ]
+
+
+def toml(**versions):
+    return "version = 1\n" + "".join(f'\n[[package]]\nname = "{n}"\nversion = "{v}"\n' for n, v in versions.items())
+
+
+def test_lock_file_when_its_tool_upgrades_or_loses_a_version_then_it_is_refused():
+    sides = toml(a="1.0", z="9.0"), toml(a="1.0", b="2.0", z="9.0"), toml(a="1.1", c="3.0")
+    merged = lock_files.merge_package_tables(*sides)
+    assert merged == toml(b="2.0", a="1.1", c="3.0")
+    results = (merged, merged.replace("3.0", "3.1"), merged.replace("1.1", "1.0"), f"<<<<<<< ours\n{merged}")
+    assert [lock_files.keeps_both_sides(*sides, result) for result in results] == [True, False, False, False]
+
+
+def test_message_when_the_task_says_more_than_the_subject_then_the_body_has_it_without_controls():
+    assert add_task("Round the tax", "round the tax.") == "Round the tax"
+    message = add_task("Round the tax", "Round the tax.\n\n- Half up\x1b[2J " + "and up " * 20)
+    assert message.startswith("Round the tax\n\nRound the tax.\n\n- Half up")
+    assert ("\x1b" in message, max(map(len, message.split("\n"))) <= 72) == (False, True)
