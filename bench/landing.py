@@ -1,0 +1,73 @@
+"""Twenty branches landed by one `sot-tui merge`, from the command to the removal of the last worktree.
+
+Each branch adds a file and an entry at the top of the changelog. The check takes 30 seconds. The count of checks is the
+worst over three positions of one branch that fails it.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from itertools import count
+from typing import TYPE_CHECKING
+
+from bench.shared.fleets import COMMAND, IDLE, SimulatedAgents
+from bench.shared.measure import Figure
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+_BRANCHES, _CHECK_SECS = 20, 30
+_OFFLINE = {"last_seen": "2001-01-01T00:00:00Z"}
+_numbers = count()
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    """Yield the time of a landing beside its check, and the number of checks that one bad branch costs."""
+    project, name = _Project(folder), f"landing {_BRANCHES} branches"
+    yield Figure(name, project.time_landing, lambda: _CHECK_SECS, 1, "<= 1.5", rounds=2, peer="one check")
+    yield Figure(f"{name}, one bad", project.count_checks, None, 1, "<= 8 checks", rounds=1)
+
+
+class _Project:
+    def __init__(self, folder: Path) -> None:
+        self._fleet, self._main, self._runs = SimulatedAgents(folder, _BRANCHES), folder / "shop", folder / "runs"
+        self._environ = self._fleet.environ | {
+            f"GIT_{role}_{field}": "bench" for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")
+        }
+        self._run(folder, "git", "init", "-b", "main", "shop")
+        (self._main / "CHANGELOG.md").write_text("# Changelog\n\n## Unreleased\n\n- Start\n")
+        self._commit(self._main, "start")
+
+    def time_landing(self) -> float:
+        return self._land(f"sleep {_CHECK_SECS}", bad=None)
+
+    def count_checks(self) -> float:
+        counts = []
+        for bad in (0, 9, 18):
+            self._runs.write_text("")
+            self._land(f"echo >>{self._runs}; test ! -e bad", bad)
+            counts.append(len(self._runs.read_text()))
+        return max(counts)
+
+    def _land(self, check: str, bad: int | None) -> float:
+        self._run(self._main, "git", "config", "sot-tui.check", check)
+        for position, handle in enumerate(self._fleet.handles):
+            self._run(self._main, COMMAND, "worktree-new", name := f"t{next(_numbers)}", "--no-row")
+            changelog = (tree := self._main.parent / f"worktrees/shop-wt-{name}") / "CHANGELOG.md"
+            changelog.write_text(changelog.read_text().replace("\n\n- ", f"\n\n- Add {name}\n- "))
+            self._commit(tree, "bad" if position == bad else name)
+            self._fleet.update_entries({handle: IDLE | _OFFLINE | {"root": str(tree)}})
+        command, began = [COMMAND, "merge", "--yes", *(f"@{item}" for item in self._fleet.handles)], time.perf_counter()
+        result = subprocess.run(command, env=self._environ, check=False, capture_output=True, text=True)
+        assert result.stdout.count("Removed its worktree") == _BRANCHES - (bad is not None), result
+        return time.perf_counter() - began
+
+    def _commit(self, tree: Path, name: str) -> None:
+        (tree / name).write_text(f"{name}\n")
+        self._run(tree, "git", "add", "-A")
+        self._run(tree, "git", "commit", "-m", f"Add {name}")
+
+    def _run(self, cwd: Path, *command: str) -> None:
+        subprocess.run(command, cwd=cwd, env=self._environ, check=True, capture_output=True)
