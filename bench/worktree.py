@@ -63,7 +63,7 @@ class _Project:
     def start_from_form(self) -> float:
         self._ready.unlink()
         self._dashboard.type("n")
-        self._dashboard.wait_for_text("● a new worktree")
+        self._dashboard.wait_for_text("in a new worktree")
         time.sleep(SETTLE_SECS)
         began = time.time()
         self._dashboard.type("\x13")

@@ -28,6 +28,7 @@ class KeyContext(Enum):
     DRAFTS = "in drafts"
     CONFIRM = "when you are asked to confirm"
     NEW_AGENT = "when you start an agent"
+    PLAN = "in a plan"
     PROJECT = "when you set up a project"
     MERGE = "when you merge"
     PICK_TARGET = "while you choose a branch to merge into"
@@ -61,6 +62,7 @@ DIALOGS = frozenset(
         KeyContext.COMPOSE,
         KeyContext.CONFIRM,
         KeyContext.NEW_AGENT,
+        KeyContext.PLAN,
         KeyContext.PROJECT,
         KeyContext.MERGE,
         KeyContext.PICK_TARGET,

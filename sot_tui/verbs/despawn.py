@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 
 from sot_tui.base import config, options, user_input
-from sot_tui.base.errors import ExitCode, UnreadableError
+from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -26,9 +26,9 @@ USAGE = """\
 Examples:
   sot-tui despawn @Docs-mac    stop an agent and remove it from the list
   sot-tui despawn Docs         the same, by its name in the list or its terminal's ID
-  sot-tui despawn shop/tax     cancel a planned task
+  sot-tui despawn shop/tax     cancel a planned task; with --list, its whole list
 
-Usage: sot-tui despawn @AGENT [--endpoint ENDPOINT]
+Usage: sot-tui despawn @AGENT [--list] [--endpoint ENDPOINT]
 
 Its messages and the project's files are kept. To remove an agent that sot-tui did not start, use
 `sot-tui leave --name ADDRESS`.
@@ -42,9 +42,11 @@ def main(argv: list[str]) -> int:
     if error or len(operands) != 1 or operands[0] in {"", "@"}:
         return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'name one agent'}")
     home = get_current_comm_home()
-    endpoint = values.get("--endpoint", "")
-    if not endpoint and _cancel_planned_task(home, user_input.parse_handle(operands[0])):
+    endpoint, whole_list = values.get("--endpoint", ""), args.has_option("--list")
+    if not endpoint and _cancel_planned_task(home, user_input.parse_handle(operands[0]), whole_list=whole_list):
         return ExitCode.OK
+    if whole_list:
+        raise RefusedError(f"no planned task is called {sanitize_line(operands[0])}")
     listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
     return report_spawn_outcome(
         despawning.despawn_agent(
@@ -53,12 +55,13 @@ def main(argv: list[str]) -> int:
     )
 
 
-def _cancel_planned_task(home: CommHome, name: str) -> bool:
+def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool:
     """Cancel the planned task with this name, and return whether there is one. Raises RefusedError."""
     with suppress(UnreadableError):  # that must not keep an agent from being stopped
         for task in task_file.read_task_file(home, os.environ).planned.values():
             if task.listed_as == name:
-                outcome = LocalEngineClient(home, os.environ).run_command("cancel_task", id=task.id)
+                fields = {"whole_list": True} if whole_list else {}
+                outcome = LocalEngineClient(home, os.environ).run_command("cancel_task", id=task.id, **fields)
                 print_result(sanitize_line(outcome["sentence"]))
                 return True
     return False

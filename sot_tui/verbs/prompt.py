@@ -6,6 +6,7 @@ import os
 import time
 from contextlib import ExitStack
 
+from sot_tui.agents.prompting.prompt_file import read_prompt_file
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -15,7 +16,6 @@ from sot_tui.fleet.planned.conditions import StartCondition, format_condition, p
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
-from sot_tui.verbs.shared.prompt_file import read_prompt_file
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.wire.prompts import send_prompt
 

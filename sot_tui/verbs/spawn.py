@@ -27,11 +27,12 @@ Examples:
   sot-tui spawn -- --model opus            pass arguments to the agent
   sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
   sot-tui spawn --task 'add refunds' --when 'after @coupons'   start once that work has passed its check
-  sot-tui spawn --tasks tonight.md --tries 2                   plan a Markdown list; a nested item follows its parent
+  sot-tui spawn --tasks tonight.md --tries 2                   plan the open tasks of a list
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
                      [--attach PATH] [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
        sot-tui spawn [FOLDER] [--task TEXT] [--tasks FILE] [--when WHEN] [--tries N] [--review] [--dry-run] [--yes]
+                     [--run WAY] [--nested AS] [--skip LINES] [--keep LINES] [--show LINE] [--commands]
 
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or your own (docs/reference/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
@@ -42,8 +43,10 @@ Your ARGS are remembered for this project and agent, and used when you give none
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
 The second form plans tasks, each in a new worktree (docs/guide/unattended.md). WHEN is now, in turn, after @NAME,
 after @NAME is merged, at 02:00, or when the limit resets. A list is shown first, and a terminal asks unless --yes.
+docs/reference/input.md has its options.
 """
-_PLANNING = ("--tasks", "--when", "--tries", "--review", "--dry-run")
+_PLANNING = ("--tasks", "--when", "--tries", "--review", "--dry-run", "--commands")
+_READING = ("--run", "--nested", "--skip", "--keep", "--show")
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
@@ -73,6 +76,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     folder = folder if is_remote or not folder else user_input.resolve_typed_path(folder, os.environ)
     fields["task"] = attaching.read_task(args, machine)
     request = spawning.SpawnRequest(folder, arguments=agent_args, **fields)
+    if args.has_option(*_READING) and not args.has_option("--tasks"):
+        return report_usage_error(USAGE, f"comm-spawn.sh: {', '.join(_READING)} need --tasks")
     if args.has_option(*_PLANNING):
         from sot_tui.verbs.shared import planning  # noqa: PLC0415  (an ordinary start does not need it)
 

@@ -24,10 +24,14 @@ def find_source_checkout(folder: str) -> str:
     return git.read_output_or_empty(folder if main.bare else main.path, "rev-parse", "--show-toplevel") or folder
 
 
+def list_copy_patterns(source: str) -> list[str]:
+    return [*project.read_project_settings(source).copy, *_read_include_file(source)]
+
+
 def copy_project_files(source: str, top: str) -> tuple[str, ...]:
     """Copy the files that the project's settings name into a worktree, if it ignores them. Return any errors."""
     try:
-        patterns = [*project.read_project_settings(source).copy, *_read_include_file(source)]
+        patterns = list_copy_patterns(source)
         if not patterns or not os.path.lexists(f"{source}/.git"):
             return ()
         options = [f"--exclude={pattern}" for pattern in patterns]

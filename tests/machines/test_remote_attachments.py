@@ -23,7 +23,7 @@ async def test_form_completes_the_other_machines_files_and_uploads_a_dropped_ima
     async with dashboard(comm_home) as opened:
         remote = await connected(opened)
         await opened.pilot.press("n")
-        await sees(opened, "○ atlas")
+        await sees(opened, "on this machine")
         opened.app.post_message(Paste(str(shot)))
         await sees(opened, "[Image shot.png")
         shot.unlink()

@@ -102,7 +102,7 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
     async with dashboard(comm_home) as opened:
         await connected(opened)
         await opened.pilot.press("n")
-        await sees(opened, "● this machine   ○ atlas")
+        await sees(opened, "on this machine")
         form = opened.app.window_state.form
         await opened.pilot.press(*"hi", "shift+tab", "shift+tab", "right")
         await sees(opened, "○ pi")
@@ -117,7 +117,7 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
         await opened.until(lambda: opened.nav.selection.selected_entry.machine == "atlas", "it is selected")
         assert not opened.fleet.rows
         await opened.pilot.press("n")
-        await sees(opened, "○ this machine   ● atlas")
+        await sees(opened, "on atlas ·")
 
 
 @pytest.mark.parametrize(

@@ -133,7 +133,10 @@ def test_bad_plans_are_refused_whole(night, machine):
     cycle = machine.run_engine_command("change_task", id=first, when={"kind": "merged", "name": "b"})
     assert "cycle" in cycle["sentence"]
     for text, args, environ, code, cause in (
-        ("- x\ny", (), {}, 2, "line 2"),
+        ("- Add x\n  - blue", (), {}, 2, "Line 2 ('blue') may be a detail, or a task of its own. Say which: --nested"),
+        ("- [x] x", (), {}, 2, "no open task"),
+        ("- x", ("--skip", "7"), {}, 2, "no task begins on line 7"),
+        ("- x", ("--run", "fast"), {}, 2, "--run takes"),
         ("- x\n" * 499, (), {}, 1, "at most 500"),
         ("- x", ("--when", "after nobody"), {}, 1, "no agent is called"),
         ("- x", ("--tries", "99"), {}, 2, "up to 10"),
@@ -155,6 +158,7 @@ def test_preview_names_what_would_stop_the_night_and_stores_nothing(night, machi
         "plan_tasks", root=str(night.project), tasks=[{"text": "x"}], mode="plan", preview=True
     )
     assert [warning["topic"] for warning in plan["warnings"]] == ["trust", "mode", "set-up", "check", "machine"]
+    assert "reboot" not in plan["sentence"]
     assert plan["tasks"][0]["arguments"] == ["--permission-mode", "plan"]
     assert not task_file().exists()
 
@@ -184,3 +188,49 @@ def test_terminal_settles_the_project_and_asks_before_a_list_is_planned(night, m
     assert not night.states()
     shell.type("y\r")
     night.wait_for(**{"touch-b": "passed"})
+
+
+def later():
+    return "--when", time.strftime("%H:%M", time.localtime(time.time() + 9000))
+
+
+def test_task_is_named_and_not_planned_again_until_it_is_cancelled_or_discarded(night, machine):
+    night.allow(3)
+    night.plan_list("- touch a\n- touch b\n- touch c\n")
+    night.wait_for(**{"touch": "passed", "touch-b": "passed", "touch-c": "passed"})
+    until(lambda: len(json.loads(task_file().read_text())["finished"]) == 3)
+    machine.run("merge", "@shop/touch", "--yes", "--commit")
+    machine.run("despawn", "shop/touch-b")
+    git(night.project, "worktree", "remove", "--force", night.tree("touch-b"))
+    text = "1. touch a\n2. touch b\n3. touch c\n4. touch d\n"
+    plan = night.plan_list(text, "--run", "in-order", "--skip", "2", "--dry-run")
+    assert "already merged as shop/touch" in plan
+    assert "already started as shop/touch-c" in plan
+    assert "shop/touch-d, after shop/touch-c" in plan
+    assert "Planned 2 tasks" in night.plan_list(text, *later())
+    assert "already planned as shop/touch-d" in night.plan_list(text, "--keep", "1", "--dry-run")
+    night.plan_list("- touch e", *later())
+    assert "2 planned tasks" in machine.run("despawn", "shop/touch-d", "--list")
+    assert [task["task"] for task in machine.list_json()["planned"]] == ["touch e"]
+
+
+def test_plan_names_lacking_files_and_can_attach_them(night, machine):
+    (night.project / "spec").mkdir()
+    (night.project / "spec/requirements.md").write_text("1.1 Coupons expire")
+    (night.project / "installed").write_text("")
+    (night.project / "spec/tasks.md").write_text("- [ ] Read .env, .gitignore and ./installed\n  - Requirements: 1.1")
+    fields = {"root": str(night.project), "tasks": [], "source": {"path": "spec/tasks.md"}, "preview": True, "shown": 1}
+    plan = machine.run_engine_command("plan_tasks", **fields)
+    problems = [warning["problem"].partition(": ")[2] for warning in plan["warnings"] if "lack" in warning["problem"]]
+    assert problems == ["spec/requirements.md (not committed)", "installed (ignored)"]
+    assert "This task is from spec/tasks.md" in plan["shown_text"]
+    plan = machine.run_engine_command("plan_tasks", **fields, attach_files=True)
+    assert "A copy: [File requirements.md " in plan["shown_text"]
+    assert "files" not in [warning["topic"] for warning in plan["warnings"]]
+
+
+def test_task_that_begins_with_a_slash_is_text_unless_it_is_confirmed(night, machine):
+    assert night.plan_list("- /clear the basket", "--show", "1") == "`/clear` the basket\n"
+    assert night.plan_list("- /clear the basket", "--show", "1", "--commands") == "/clear the basket\n"
+    machine.run_engine_command("change_task", id=night.plan("a", "a", "at", at=time.time() + 3600), text="/exit it")
+    assert [task["task"] for task in machine.list_json()["planned"]] == ["`/exit` it"]

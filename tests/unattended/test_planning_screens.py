@@ -1,5 +1,6 @@
 """Planning in the start form, and a planned task's keys, in a real terminal."""
 
+import json
 import time
 
 import pytest
@@ -11,30 +12,38 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(night, open_dashboard):
     night.plan("late", "touch late", "at", at=time.time() + 9000)
+    trusted = {"hasSeenAutoDefaultNudge": True, "projects": {str(night.project): {"hasTrustDialogAccepted": True}}}
+    night.machine.write(".claude.json", json.dumps(trusted))
     window = open_dashboard(80, 24)
     window.wait_for_text("enter edit")
     window.press("n")
     window.wait_for_text("Start an agent in shop")
-    window.send("\x1b[200~- touch a\r  - echo [b]x[/b] $(id)\r - oops\x1b[201~")
-    window.wait_for_text("● a new worktree")
-    window.press("C-s")
-    window.wait_for_text("line 3 ('- oops')")
-    window.press("n")
-    window.wait_for_text_gone("line 3")
-    window.wait_for_text_gone("Starting")
-    window.press(*["BSpace"] * 8)
-    window.wait_for_text_gone("oops")
-    window.click("now; or in turn")
+    window.send("\x1b[200~- touch a\r  - echo [b]x[/b] $(id)\r- git push\x1b[201~")
+    window.wait_for_text("from main · a plan first")
+    window.press(*["Tab"] * 8)
     window.wait_for_text("▌ now")
     window.type("after late")
     window.wait_for_text("after shop/late is merged")
     window.press("C-s")
-    window.wait_for_text("echo [b]x[/b] $(id) (after 1)")
+    window.wait_for_text("Plan 3 tasks in shop?")
+    window.wait_for_text("Press s to leave it out")
+    window.press("s")
+    window.wait_for_text("left out: by you")
+    window.press("d")
+    window.wait_for_text("Plan 1 task in shop?")
+    window.press("d", "m", "r")
+    window.wait_for_text("in order, each on top")
+    window.wait_for_text("auto mode")
+    window.press("PgDn", "Up", "t")
+    window.wait_for_text_gone("left out: by you")
+    window.wait_for_text("echo [b]x[/b] $(id)")
     assert list(night.states()) == ["late"]
+    window.press("Escape")
+    window.wait_for_text("after 1")
     window.press("y")
-    window.wait_for_text("Plan anyway")
-    window.press("A")
-    window.wait_for_text("▌◌ shop/touch")
+    night.wait_for(touch="after shop/late")
+    assert list(night.states()) == ["late", "touch", "echo-b-x"]
+    window.wait_for_text("enter edit")
 
     window.press("K")
     until(lambda: next(iter(night.states())) == "touch", night.states)
@@ -68,3 +77,24 @@ def test_failed_work_is_marked_in_the_list_and_in_the_merge_dialog(night, open_d
     window.wait_for_text("FAILED …/tests/tax.js")
     window.press("M")
     window.wait_for_text("Its last check failed")
+
+
+def test_form_asks_whether_a_text_is_a_list_or_a_command_and_a_whole_list_is_removed(night, open_dashboard):
+    night.plan_list("- touch a\n- touch b", "--when", time.strftime("%H:%M", time.localtime(time.time() + 9000)))
+    window = open_dashboard(80, 24)
+    window.wait_for_text("enter edit")
+    window.press("n")
+    window.wait_for_text("Start an agent in shop")
+    window.send("\x1b[200~/clear the cart, and mind this:\r- tax\r- coupons\x1b[201~")
+    window.press("C-s")
+    window.wait_for_text("one task, or several?")
+    window.press("Enter")
+    window.wait_for_text("Send /clear as text, or as a command?")
+    window.press("Enter")
+    until(lambda: "`/clear` the cart" in "".join(night.heard()), night.heard)
+    window.click("touch b")
+    window.wait_for_text("enter edit")
+    window.press("x")
+    window.wait_for_text("Whole list of 2")
+    window.click("Whole list of 2")
+    until(lambda: not night.states(), night.states)

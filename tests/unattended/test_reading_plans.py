@@ -1,4 +1,4 @@
-"""Task lists, start conditions and the agents' settings, as people write them."""
+"""Start conditions and the agents' settings, as people write them."""
 
 import json
 import time
@@ -10,51 +10,8 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.errors import UsageError
 from sot_tui.fleet import labels
 from sot_tui.fleet.planned.conditions import format_condition, parse_condition
-from sot_tui.fleet.planned.task_list import looks_like_task_list, parse_task_list
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.values import Fleet, RowSnapshot
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "- a\n  - b\n- c",
-        "\ufeff* a\r\n\t+ b\r\n\r\n* c  \r\n",
-        "# Tonight\n\n1. a\n   1) b\n\n---\n## Later\n2. c\n-\n",
-        "Tonight:\n  - [ ] a\n      - [x] old\n          - [ ] b\n  - [X] done\n    - c",
-        " 9. a\n    - b\n10. c",
-        "•\ta\n\xa0\xa0◦\xa0b\n– c",
-    ],
-)
-def test_nested_item_follows_its_parent(text):
-    assert looks_like_task_list(text)
-    assert parse_task_list(text) == [("a", None, "a"), ("b", 0, "b"), ("c", None, "c")]
-
-
-def test_indented_lines_and_code_belong_to_their_task():
-    text = "- fix it\n  like this\n\n  ```\n  - old\n    # new\n  ```\n- --force $(id) [b]"
-    assert [task.text for task in parse_task_list(text)] == [
-        "fix it\nlike this\n\n```\n- old\n  # new\n```",
-        "--force $(id) [b]",
-    ]
-    assert not looks_like_task_list("Fix the cart, and mind these points:\n- a\n- b")
-
-
-@pytest.mark.parametrize(
-    ("text", "error"),
-    [
-        ("- a\nand more\n- b", "line 2 .* belongs to no task"),
-        ("- a\n-b", "line 2 .* belongs to no task"),
-        ("- a\n - b", "line 2 .* indentation"),
-        ("- a\n    - b\n  - c", "line 3 .* indentation"),
-        ("- rename these:\n  - a", "line 2 .* part of the item above"),
-        ("- a\n  ```\n- b", "line 1 is not closed"),
-        ("- [x] a", "no open task"),
-    ],
-)
-def test_ambiguous_line_is_named(text, error):
-    with pytest.raises(UsageError, match=error):
-        parse_task_list(text)
 
 
 def evening():

@@ -9,7 +9,7 @@ from sot_tui.engine.command_types.command import Command, CommandOutcome, Comman
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
-from sot_tui.fleet.planned.task_list import ListedTask  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (as above)
 
 
@@ -17,10 +17,12 @@ from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001
 class TaskPlan(CommandResult):
     good: bool
     sentence: str
-    """How the tasks will run, or why they were refused."""
+    """How the tasks will run, why they were refused, or why a preview has none."""
     tasks: tuple[PlannedTask, ...] = ()
     """Their text is cut to its title."""
     warnings: tuple[PlanWarning, ...] = ()
+    reading: ListReport | None = None
+    shown_text: str = ""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -51,6 +53,14 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     worktree: str = ""
     name: str = ""
     size: tuple[int, int] | None = None
+    source: TaskList | None = None
+    """A list to read, in place of `tasks`."""
+    commands: bool = False
+    """Send a task that begins with `/` as a command, and not as text."""
+    attach_files: bool = False
+    """Attach the files that the tasks refer to, where they are not committed."""
+    shown: int = 0
+    """The task whose whole text to return, counted from 1."""
 
 
 @frozen
@@ -69,3 +79,5 @@ class CancelTask(Command[CommandOutcome], name="cancel_task", if_refused="nothin
     """Remove a task that has not started. Its followers are held."""
 
     id: str
+    whole_list: bool = False
+    """Also remove the other tasks of its list that have not started."""

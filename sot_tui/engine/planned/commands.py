@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import CancelTask, ChangeTask, CommandOutcome, EventTopic, PlanTasks, TaskPlan
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.conditions.judge import ConditionJudge
@@ -19,8 +20,17 @@ from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolve
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.rows import launch, planned_environment
-from sot_tui.fleet.planned.task_file import WAITING, StoredTask
-from sot_tui.fleet.planned.values import PlanWarning, check_limits, parse_tries
+from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
+from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
+from sot_tui.fleet.planned.values import (
+    DOUBTS,
+    MACHINE,
+    TITLE_CHARS,
+    PlannedTask,
+    PlanWarning,
+    check_limits,
+    parse_tries,
+)
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
@@ -43,41 +53,48 @@ async def _open_store(context: CommandContext) -> AsyncIterator[TaskStore]:
 async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     from sot_tui.engine.planned import obstacles, planning  # noqa: PLC0415  (not needed to draw the first list)
 
-    core, home = context.core, context.home
+    core = context.core
     read_shell = context.get(CallerEnvironmentResolver).read_shell
     shell = await read_shell(command.asker, command.root, command.agent, preview=command.preview)
     environ = launch.choose_account(catalog.get_agent_definition(command.agent), shell.call.environ, command.account)
     async with _open_store(context) as store:
-        if command.id in store.plans:
+        if command.id in store.contents.plans:
             return TaskPlan(good=True, sentence="These tasks were already planned")
-        check_limits([task.text for task in core.fleet.planned.values()] + [task.text for task in command.tasks])
         parse_tries(str(command.tries))
         login = _find_login_folder(command, environ)
         when = await context.get(ConditionJudge).resolve(
             command.when, plan=UsagePlan(command.agent, login), preview=command.preview
         )
-        others = [stored.task for stored in store.tasks.values()]
-        tasks = await context.in_thread(
-            partial(planning.build_tasks, home, environ, replace(command, when=when), others)
+        draft = await context.in_thread(
+            partial(planning.draft_plan, core, environ, replace(command, when=when), store.contents)
         )
-        warnings = await context.in_thread(partial(obstacles.list_obstacles, core, environ, tasks[0]))
+        if not (tasks := draft.tasks):
+            return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
+        check_limits([task.text for task in (*core.fleet.planned.values(), *tasks)])
+        warnings = draft.warnings + await context.in_thread(partial(obstacles.list_obstacles, core, environ, tasks[0]))
         warnings += tuple(PlanWarning("shell", note, "Otherwise the tasks go without") for note in shell.notes)
         if not command.preview:
-            stored = [StoredTask(task, login=login, size=command.size) for task in tasks]
+            if doubt := next((one for one in warnings if one.topic in DOUBTS), None):
+                raise RefusedError(doubt.problem)
+            pairs = zip(tasks, draft.keys, strict=True)
+            stored = [StoredTask(task, login=login, size=command.size, keys=keys) for task, keys in pairs]
             with planned_environment.keep_environment(core.environ, shell.variables, stored) as kept:
                 await store.save(*kept, plan=command.id)
             core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(tasks)} in {tasks[0].project}"))
     stays_awake = await context.in_thread(partial(stay_awake.can_prevent_sleep, core.environ))
+    survives_reboot = all(warning.topic != MACHINE for warning in warnings)
     how = (
-        f"Up to {core.settings.config.values['max_working']} agents work at a time, and go on after a usage limit, an "
-        f"overload or a reboot. {'This machine is kept' if stays_awake else 'You must keep this machine'} awake. "
+        f"Up to {core.settings.config.values['max_working']} agents work at a time, and go on after a usage limit"
+        f"{', an overload or a reboot' if survives_reboot else ' or an overload'}. "
+        f"{'This machine is kept' if stays_awake else 'You must keep this machine'} awake. "
         "Nothing is merged."
     )
     if command.tries > 1:
         how += f" Each task has up to {command.tries} tries."
     if command.review:
         how += " After a pass, the task and its code go to the reviewer's vendor, Anthropic or OpenAI."
-    return TaskPlan(True, how, tuple(task._replace(text=task.title) for task in tasks), warnings)
+    shown = tasks[command.shown - 1].text if 0 < command.shown <= len(tasks) else ""
+    return TaskPlan(True, how, tuple(task._replace(text=task.title) for task in tasks), warnings, draft.reading, shown)
 
 
 def _find_login_folder(command: PlanTasks, environ: Mapping[str, str]) -> str:
@@ -91,7 +108,7 @@ def _find_login_folder(command: PlanTasks, environ: Mapping[str, str]) -> str:
 async def _change_task(context: CommandContext, command: ChangeTask) -> CommandOutcome:
     async with _open_store(context) as store:
         stored = store.require_unstarted(command.id)
-        task = stored.task._replace(text=command.text.strip() or stored.task.text)
+        task = _replace_text(stored.task, command.text.strip() or stored.task.text)
         check_limits([one.text for one in {**context.core.fleet.planned, task.id: task}.values()])
         if command.when is not None:
             plan = UsagePlan(task.agent, stored.login)
@@ -109,6 +126,15 @@ async def _change_task(context: CommandContext, command: ChangeTask) -> CommandO
     return CommandOutcome(good=True)
 
 
+def _replace_text(task: PlannedTask, text: str) -> PlannedTask:
+    """The title follows an edited first line. A text is a command only if it was confirmed as one."""
+    is_same_line = text.partition("\n")[0] == task.text.partition("\n")[0]
+    title = (
+        task.list_title if is_same_line or not task.list_title else sanitize_line(text.partition("\n")[0], TITLE_CHARS)
+    )
+    return task._replace(text=text if begins_with_command(task.text) else quote_command(text), list_title=title)
+
+
 def _is_in_line(stored: StoredTask) -> bool:
     return stored.stage == WAITING and not stored.task.held_since
 
@@ -117,8 +143,11 @@ def _is_in_line(stored: StoredTask) -> bool:
 async def _cancel_task(context: CommandContext, command: CancelTask) -> CommandOutcome:
     async with _open_store(context) as store:
         task = store.require_unstarted(command.id).task
-        await store.save(removed=[task.id])
-    return CommandOutcome(good=True, sentence=f"Cancelled the planned task {task.listed_as}")
+        waiting = (one.task for one in store.tasks.values() if one.stage in {WAITING, FAILED})
+        ids = [other.id for other in waiting if other.is_in_list_of(task)] if command.whole_list else [task.id]
+        await store.save(removed=ids)
+    what = f"{len(ids)} planned tasks" if ids[1:] else f"the planned task {task.listed_as}"
+    return CommandOutcome(good=True, sentence=f"Cancelled {what}")
 
 
 async def _run_planned_tasks(core: EngineCore, mark_healthy: Callable[[], None]) -> None:

@@ -53,7 +53,9 @@ def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
     if not asked.is_check_approved:
         yield PlanWarning(CHECK, "The check is not approved, so nothing is tested and no follower starts")
     elif not asked.current.check:
-        yield PlanWarning(CHECK, "The project has no check, so nothing is tested and no follower starts")
+        yield PlanWarning(
+            CHECK, "The project has no check, so nothing is tested, and a follower starts after any finished turn"
+        )
 
 
 def _examine_machine(core: EngineCore) -> Iterator[PlanWarning]:

@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING
+from dataclasses import replace
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.definition import expand_home
-from sot_tui.base.errors import RefusedError
+from sot_tui.agents.prompting.prompt_file import read_prompt_file
+from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.text import sanitize_line
+from sot_tui.base.user_input import resolve_typed_path
+from sot_tui.engine.planned.earlier import EarlierTasks
+from sot_tui.engine.planned.lacking_files import LackingFiles
+from sot_tui.engine.planned.lists.reading import EarlierTask, ListReading, ReadTask
+from sot_tui.engine.prompts.attaching import open_attachment_store
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.fleet.agent_keys import make_planned_task_id
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
-from sot_tui.fleet.planned.values import TITLE_CHARS, PlannedTask
+from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command
+from sot_tui.fleet.planned.values import COMMAND, PlannedTask, PlanWarning, check_limits
 from sot_tui.session import identity, start_defaults
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches import start_point
@@ -23,17 +31,75 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import PlanTasks
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.planned.task_file import TaskFileContents
 
 
-def build_tasks(
-    home: CommHome, environ: Mapping[str, str], request: PlanTasks, others: Sequence[PlannedTask]
-) -> list[PlannedTask]:
-    """Name the requested tasks and link each to its parent. Raises SotError."""
+class DraftPlan(NamedTuple):
+    tasks: Sequence[PlannedTask] = ()
+    keys: Sequence[tuple[str, ...]] = ()
+    warnings: tuple[PlanWarning, ...] = ()
+    reading: ListReport | None = None
+    why_empty: str = "the list has no open task"
+
+
+def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks, known: TaskFileContents) -> DraftPlan:
+    """Raises SotError."""
     root = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder_path_valid(root):
         raise RefusedError(refused.sentence)
-    root, is_single = os.path.realpath(root), len(request.tasks) == 1
-    top = project = identity.find_project(home, {}, root).folder
+    request = replace(request, root=os.path.realpath(root))
+    top = identity.find_project(core.home, {}, request.root).folder
+    listed, warnings, report = [ReadTask(*task) for task in request.tasks], [], None
+    if request.source is not None:
+        source = _load_list(request.source, request.root, top, environ)
+        project = os.path.realpath(git.find_repository(top).project_path) if os.path.lexists(f"{top}/.git") else top
+        try:
+            reading = ListReading(source, EarlierTasks(core.home, project, known).find)
+        except UsageError as error:
+            return DraftPlan(why_empty=error.message)
+        chosen = request.source._replace(
+            text=source.text * (not request.source.text), run=reading.run, nested=reading.nested
+        )
+        report = ListReport(chosen, reading.list_lines(), reading.describe(), reading.first_nested)
+        if not reading.tasks:
+            return DraftPlan(reading=report)
+        listed, warnings, request = reading.tasks, reading.warnings, replace(request, source=source)
+    check_limits([task.text for task in listed])
+    if not request.commands and (slashed := [task for task in listed if begins_with_command(task.text)]):
+        names = sanitize_line(", ".join(dict.fromkeys(task.text.split()[0] for task in slashed)), 60)
+        warnings.append(PlanWarning(COMMAND, f"{names} will be sent as text, not as a command", line=slashed[0].line))
+        listed = [task._replace(text=quote_command(task.text)) for task in listed]
+    tasks = _build_tasks(core.home, environ, request, top, listed, [stored.task for stored in known.tasks])
+    lacking = LackingFiles(top, request.source.path if request.source else "", tasks)
+    warnings += lacking.list_warnings(are_attached=request.attach_files)
+    if request.attach_files:
+        tasks = [lacking.attach(task, open_attachment_store(core)) for task in tasks]
+    return DraftPlan(tasks, [task.keys for task in listed], tuple(warnings), report)
+
+
+def _load_list(source: TaskList, root: str, top: str, environ: Mapping[str, str]) -> TaskList:
+    """Return the list with its text, and its path as the agents know it."""
+    if source.run not in {"", *RUNS} or source.nested not in {"", *NESTINGS}:
+        raise RefusedError("that way to read a list is unknown here")
+    if not source.path:
+        return source
+    path = os.path.realpath(resolve_typed_path(source.path, environ, root))
+    if not (source.text or os.path.isfile(path)):
+        raise RefusedError(f"there is no file {path}")
+    return source._replace(text=source.text or read_prompt_file(path), path=path.removeprefix(f"{top}/"))
+
+
+def _build_tasks(
+    home: CommHome,
+    environ: Mapping[str, str],
+    request: PlanTasks,
+    top: str,
+    listed: Sequence[ReadTask],
+    others: Sequence[PlannedTask],
+) -> list[PlannedTask]:
+    """Name the tasks and link each to its parent."""
+    root, project, is_single = request.root, top, len(listed) == 1
     base, taken = "", set[str]()
     if has_worktree := os.path.lexists(f"{top}/.git") and not (request.in_place and is_single):
         project, base, taken = _read_repository(top, request.base)
@@ -58,17 +124,18 @@ def build_tasks(
         planned_at=now,
     )
     tasks: list[PlannedTask] = []
-    for text, parent, title in request.tasks:
-        name = chosen or make_unique(make_worktree_name(common.name or text) or "task", taken)
+    for text, parent, title, *_ in listed:
+        name = chosen or make_unique(make_worktree_name(common.name or title or text) or "task", taken)
         taken.add(name)
         position += 1
         task = common._replace(
             id=make_planned_task_id(os.urandom(8).hex()), text=text.strip(), short_name=name, position=position
-        )
-        task = task._replace(list_title=sanitize_line(title, TITLE_CHARS))
+        )._replace(list_title=title)
         if has_worktree:
             task = task._replace(folder=os.path.realpath(worktrees.worktree_path(project, name)))
-        if parent is not None:
+        if isinstance(parent, EarlierTask):
+            task = task._replace(when=StartCondition(AFTER, now, parent.name, parent.folder))
+        elif parent is not None:
             if parent not in range(len(tasks)):
                 raise RefusedError("a task can follow only an earlier one")
             task = task._replace(when=StartCondition(AFTER, now, tasks[parent].listed_as, tasks[parent].folder))

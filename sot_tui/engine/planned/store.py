@@ -7,15 +7,18 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.check import CheckState
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask, TaskFileContents
+from sot_tui.fleet.planned.task_list import fingerprint
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.engine.core import EngineCore
 
-_REMEMBERED_PLANS = 50
+_REMEMBERED_PLANS, _REMEMBERED_TASKS = 50, 500
 
 
 class TaskStore:
@@ -46,8 +49,8 @@ class TaskStore:
         self._lock.release()
 
     @property
-    def plans(self) -> tuple[str, ...]:
-        return self._contents.plans if self._contents else ()
+    def contents(self) -> TaskFileContents:
+        return self._contents or TaskFileContents(())
 
     def require_unstarted(self, task_id: str) -> StoredTask:
         stored = self.tasks.get(task_id)
@@ -57,15 +60,23 @@ class TaskStore:
 
     async def save(self, *changed: StoredTask, removed: Iterable[str] = (), plan: str = "") -> None:
         tasks = {**self.tasks, **{stored.task.id: stored for stored in changed}}
-        for task_id in removed:
-            del tasks[task_id]
+        ran = [stored for stored in map(tasks.pop, removed) if stored.stage == RUNNING and stored.task.has_worktree]
+        finished = (*self.contents.finished, *map(self._summarize, ran))[-_REMEMBERED_TASKS:]
+        plans = (*self.contents.plans, plan)[-_REMEMBERED_PLANS:] if plan else self.contents.plans
         ordered = tuple(sorted(tasks.values(), key=lambda stored: stored.task.position))
-        contents = TaskFileContents(ordered, (*self.plans, plan)[-_REMEMBERED_PLANS:] if plan else self.plans)
+        contents = TaskFileContents(ordered, plans, finished)
         if contents != self._contents:
             write = partial(task_file.write_task_file, self._core.home, self._core.environ, contents)
             self._contents = None  # after a failure or a cancellation, only the file knows
             await self._core.run_in_thread("prompts", write)
             self._publish(contents)
+
+    def _summarize(self, stored: StoredTask) -> StoredTask:
+        check = self._core.fleet.checks.get(make_terminal_agent_id(stored.row))
+        commit = check.commit if check and check.state is not CheckState.NO_CHANGES else ""
+        return StoredTask(
+            stored.task._replace(text=""), keys=stored.keys or (fingerprint(stored.task.text),), commit=commit
+        )
 
     def _publish(self, contents: TaskFileContents) -> None:
         self._contents, self.tasks = contents, {stored.task.id: stored for stored in contents.tasks}

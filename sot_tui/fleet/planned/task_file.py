@@ -45,6 +45,10 @@ class StoredTask(NamedTuple):
     run_started: float = 0.0
     """When the process started that was last given the work."""
     restarts: int = 0
+    keys: tuple[str, ...] = ()
+    """The fingerprints of the list's items that it was made of."""
+    commit: str = ""
+    """Once it is finished, its checked work."""
     login: str = ""
     """Its account, as in `Session.account`."""
     variables: tuple[tuple[str, str], ...] = ()
@@ -59,6 +63,8 @@ class TaskFileContents(NamedTuple):
     tasks: tuple[StoredTask, ...]
     plans: tuple[str, ...] = ()
     """The ids of the latest plans, so that a repeated command is recognised."""
+    finished: tuple[StoredTask, ...] = ()
+    """The latest tasks that ran, without their text, so that a list does not plan them again."""
 
     @property
     def planned(self) -> dict[str, PlannedTask]:

@@ -1,111 +1,106 @@
-"""Reads tasks from a Markdown list as people type it. A nested item follows its parent. No I/O.
-
-Headings, rules, comments and ticked items are skipped. Any other line that belongs to no task is an error, because
-guessing would start the wrong work.
-"""
+"""A list of tasks, the user's choices about how to read it, and the lines of its plan. The engine reads it. No I/O."""
 
 from __future__ import annotations
 
 import re
 
-from sot_tui.base.errors import UsageError
+from sot_tui.agents.prompting.syntax import begins_with_literal_slash
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.base.text import sanitize_line
+from sot_tui.base.text import short_hash
 
-_ITEM = re.compile(r"(?P<marker>[-*+•◦▪‣–—]|\d{1,4}[.)])(?:\s+|$)(?:\[(?P<tick>[ xX]?)\](?:\s+|$))?")
-_SKIPPED = re.compile(r"#{1,6}\s.*|(?:[-*_=] ?){3,}|<!--.*-->")
-_TITLE = re.compile(r"\w+(?: \w+){0,2}:")
-_FENCE = re.compile(r"`{3,}(?=[^`]*$)|~{3,}")
+RUNS = SIDE_BY_SIDE, IN_ORDER, PHASES = "side-by-side", "in-order", "phases"
+NESTINGS = DETAILS, FOLLOWERS = "details", "followers"
+MEANINGS = {
+    SIDE_BY_SIDE: "side by side",
+    IN_ORDER: "in order, each on top of the one before",
+    PHASES: "one agent for each phase, in order",
+    DETAILS: "details of their task",
+    FOLLOWERS: "tasks of their own, after their parent",
+}
+BY_USER = "by you"
+"""Why a line in `TaskList.skip` is left out."""
+
+_ITEM = re.compile(r"(?:[-*+•◦▪‣●○–—]|\d{1,4}[.)])\s+\S|(?P<box>[-*]?\s*\[[ xX]\]|[☐⬜])")
+_FILE = re.compile(r"""(?i)@?(["']?)((?:[~.]?/[^\n]*|\S+)\.(?:md|markdown|txt)|(?:\S*/)?(?-i:TODO))\1""")
 
 
 class ListedTask(NamedTuple):
     text: str
     parent: int | None = None
     """The index of the task that it follows."""
-    title: str = ""
 
 
-class _Item(NamedTuple):
-    number: int
-    indent: int
-    marker_end: int
-    is_ticked: bool
-    lines: list[str]
-    parent: _Item | None
+class TaskList(NamedTuple):
+    text: str = ""
+    """Empty to have the engine read `path`."""
+    path: str = ""
+    run: str = ""
+    """One of `RUNS`. Like `nested`, it is empty to go by the list's shape."""
+    nested: str = ""
+    skip: tuple[int, ...] = ()
+    """The lines to leave out."""
+    keep: tuple[int, ...] = ()
+    """The lines to plan although they would be left out."""
 
 
-def _split_lines(text: str) -> list[str]:
-    return re.split(r"\r\n?|\n", text.removeprefix("\ufeff"))
+class ListLine(NamedTuple):
+    line: int
+    title: str
+    left_out: str = ""
+    """Why it is not planned."""
+    is_step: bool = False
+    """It is a part of the task above it."""
+
+    @property
+    def is_task(self) -> bool:
+        return not (self.left_out or self.is_step)
 
 
-def looks_like_task_list(text: str) -> bool:
-    """Return whether a text begins with a list, apart from a title, and has at least two items."""
-    lines = filter(None, map(str.strip, _split_lines(text)))
-    items = [bool(_ITEM.match(line)) for line in lines if not (_SKIPPED.fullmatch(line) or _TITLE.fullmatch(line))]
-    return sum(items) > 1 and items[0]
+class ListReport(NamedTuple):
+    """How a list was read."""
+
+    source: TaskList
+    """With the choices that were made. It has a text only if the engine read the file."""
+    lines: tuple[ListLine, ...]
+    """The tasks among them are in the order of the plan's."""
+    note: str = ""
+    first_nested: int = 0
+    """The line of the first nested item; 0 if there is none."""
 
 
-def parse_task_list(text: str) -> list[ListedTask]:
-    """Return the open tasks in their order. Raises UsageError, which names the first ambiguous line."""
-    reader = _ListReader()
-    for number, line in enumerate(_split_lines(text), 1):
-        if problem := reader.read_line(number, line.rstrip()):
-            raise UsageError(f"line {number} ('{sanitize_line(line.strip(), 40)}') {problem}")
-    if reader.fence:
-        raise UsageError(f"the code block in the task on line {reader.path[-1].number} is not closed")
-    tasks: list[ListedTask] = []
-    indexes: dict[int, int | None] = {}
-    for item in reader.items:
-        parent = indexes[item.parent.number] if item.parent else None
-        task = "\n".join(item.lines).strip()
-        is_open = bool(task) and not item.is_ticked
-        indexes[item.number] = len(tasks) if is_open else parent
-        if is_open:
-            tasks.append(ListedTask(task, parent, task.partition("\n")[0]))
-    if not tasks:
-        raise UsageError("the list has no open task; begin each with '- '")
-    return tasks
+def fingerprint(text: str) -> str:
+    """Identify a task by its words, whatever its ticks, numbers and layout."""
+    return short_hash(" ".join(re.sub(r"(?m)^ *(?:[-*+]|\d+[.)])? (?:\[.\])?", " ", text).casefold().split()))
 
 
-class _ListReader:
-    def __init__(self) -> None:
-        self.items: list[_Item] = []
-        self.path: list[_Item] = []
-        """The newest item, after its ancestors."""
-        self.fence = ""
+def begins_with_command(text: str) -> bool:
+    return text.lstrip().startswith("/") and not begins_with_literal_slash(text)
 
-    def read_line(self, number: int, line: str) -> str:
-        """Take in one line. Return what is wrong with it, or ""."""
-        words = line.lstrip()
-        indent = len(line[: len(line) - len(words)].expandtabs(4))
-        is_inside = bool(self.path) and indent > self.path[-1].indent
-        fence, item = _FENCE.match(words), _ITEM.match(words)
-        if self.fence or (self.path and (fence or not words or (is_inside and not item))):
-            self.path[-1].lines.append(re.sub(rf"^(?:\t+| {{1,{self.path[-1].marker_end + 1}}})", "", line))
-            if fence and words.startswith(self.fence):
-                self.fence = "" if self.fence else fence[0]
-        elif not words or _SKIPPED.fullmatch(words) or (not self.items and _TITLE.fullmatch(words)):
-            self.path.clear()
-        elif item:
-            return self._add_item(number, indent, item)
-        else:
-            return "belongs to no task; begin it with '- ', or indent it below its task"
-        return ""
 
-    def _add_item(self, number: int, indent: int, match: re.Match[str]) -> str:
-        path, marker_end = self.path, indent + len(match["marker"])
-        # Numbers may be aligned at their right end.
-        level = next(
-            (at for at, item in enumerate(path) if indent == item.indent or marker_end == item.marker_end), None
-        )
-        is_nested = bool(path) and indent >= path[-1].indent + 2
-        if path and not is_nested:
-            if level is None:
-                return "is neither level with an item above it nor clearly nested; fix its indentation"
-            del path[level:]
-        if is_nested and "".join(path[-1].lines).endswith(":"):
-            return "could be a task, or a part of the item above; remove that item's colon, or this line's marker"
-        text = match.string[match.end() :]
-        path.append(_Item(number, indent, marker_end, match["tick"] in {"x", "X"}, [text], path[-1] if path else None))
-        self.items.append(path[-1])
-        return ""
+def quote_command(text: str) -> str:
+    """Put a leading `/word` in backticks, so that the agent takes it as text."""
+    return re.sub(r"\S+", r"`\g<0>`", text, count=1) if begins_with_command(text) else text
+
+
+def parse_list_path(text: str) -> str:
+    """Return the file that a text consists of, as typed, mentioned or dropped; else ""."""
+    match = _FILE.fullmatch(text.strip())
+    return match[2] if match else ""
+
+
+def is_clearly_list(text: str) -> bool:
+    """Return whether a text has several checkboxes, or several items with nothing but headings above them."""
+    lines = [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
+    items = list(filter(None, map(_ITEM.match, lines)))
+    return len(items) > 1 and bool(_ITEM.match(lines[0]) or len(re.findall(r"(?m)^[-*+\d.) \t]*\[[ xX]\]", text)) > 1)
+
+
+def may_be_list(text: str) -> bool:
+    """Return whether a text has several items or headings, or lines that could each stand alone."""
+    lines = [line for line in re.sub(r"(?s)```.*?```", "`", text).splitlines() if line.strip()]
+    if sum(bool(_ITEM.match(line.strip())) for line in lines) > 1 or sum(line.startswith("#") for line in lines) > 1:
+        return True
+    is_sentences = any(line.rstrip()[-1] in ".?!:" for line in lines)
+    if len(lines) < 2 or (is_sentences and (len(lines) == 2 or "\n\n" in text)):  # paragraphs of one task
+        return False
+    return all(line[0].isalpha() and line.rstrip()[-1] not in ",;" and " " in line for line in lines)

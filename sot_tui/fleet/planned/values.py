@@ -67,6 +67,9 @@ class PlannedTask(NamedTuple):
     def prompt_id(self) -> str:
         return self.id.replace(":", "-")
 
+    def is_in_list_of(self, other: PlannedTask) -> bool:
+        return (self.project, self.planned_at) == (other.project, other.planned_at)
+
     def describe_wait(self, now: float) -> str:
         if self.is_held or self.held_since or (self.note and not self.when.kind):
             return self.note
@@ -80,10 +83,15 @@ class PlanWarning(NamedTuple):
     problem: str
     remedy: str = ""
     """Empty where a dashboard and a command each have their own."""
+    line: int = 0
+    """The line of the list that it is about."""
 
 
 TRUST, MODE, SETUP, CHECK, MACHINE = "trust", "mode", "set-up", "check", "machine"
+NESTING, PROSE, OUTWARD, RED_TEST, COMMAND, FILES = "nesting", "prose", "outward", "red test", "command", "files"
 """The values of `PlanWarning.topic`."""
+DOUBTS = frozenset({NESTING, PROSE})
+"""A list with one of these warnings is planned only once the user has said how to read it."""
 
 
 def check_limits(texts: Sequence[str]) -> None:

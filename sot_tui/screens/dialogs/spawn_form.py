@@ -15,7 +15,7 @@ from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow, format_command_failure
-from sot_tui.fleet.planned.task_list import looks_like_task_list
+from sot_tui.fleet.planned.task_list import is_clearly_list, parse_list_path
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 
@@ -96,6 +96,10 @@ class StartAgentForm:
         """Whether the chosen program is an agent rather than a shell or a command."""
         return self.agent not in {catalog.SHELL.key, "command"}
 
+    @property
+    def is_list(self) -> bool:
+        return is_clearly_list(self.task[:20_000]) or bool(parse_list_path(self.task[:1000]))
+
     def preselect_last_used_agent(self, folders: FolderSuggestions) -> None:
         """Preselect the project's last used agent, if it is still installed and the user has not chosen one."""
         if not self.chose_agent and folders.last_agent in dict(folders.agents):
@@ -132,7 +136,7 @@ class StartAgentForm:
         project's last agent got one, the task waits, or `keeps_worktree` is set, but never for a folder outside git.
         `is_in_git` is None if that is not known yet.
         """
-        waits = not "now".startswith(self.when.strip().lower()) or looks_like_task_list(self.task[:2000])
+        waits = not "now".startswith(self.when.strip().lower()) or self.is_list
         suits_agent = (was_last_choice or waits) and self.is_chosen_program_an_agent
         wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree or suits_agent)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)

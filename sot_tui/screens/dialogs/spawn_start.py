@@ -2,46 +2,48 @@
 
 from __future__ import annotations
 
+import os
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import REPLY_LOST, CreateRow, ListFolders
+from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.engine.client import REPLY_LOST, CreateRow, ListFolders, PlanTasks
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.planned.conditions import parse_condition
+from sot_tui.fleet.planned.task_list import ListedTask, begins_with_command, quote_command
+from sot_tui.fleet.planned.values import PROMPT_CHARS, parse_tries
+from sot_tui.screens.dialogs.confirm import ChoiceDialog
 from sot_tui.screens.dialogs.project import ask_if_due
-from sot_tui.screens.dialogs.spawn_form import (
-    FOLDER_IN_USE_CODES,
-    FormError,
-    StartAgentForm,
-    explain_start_failure,
-)
+from sot_tui.screens.dialogs.spawn_form import FOLDER_IN_USE_CODES, FormError, StartAgentForm, explain_start_failure
 from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
+from sot_tui.screens.planned.from_form import plan_from_form
 from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.text_box.recall import remember_prompt
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import StartRowResult
     from sot_tui.screens.base_screen import Dialog
-    from sot_tui.screens.dialogs.spawn_suggestions import (
-        StartFormSuggestions,
-    )
-    from sot_tui.screens.planned.form_fields import PlanFields
+    from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions
 
 
 class AgentStarter:
     """Starts the form's agent, or plans its task, on the machine that was chosen when it was submitted."""
 
-    def __init__(
-        self, dialog: Dialog[str], form: StartAgentForm, suggestions: StartFormSuggestions, plan_fields: PlanFields
-    ) -> None:
-        self._dialog, self._machine, self._form = dialog, dialog.window_state, form
-        self._suggestions, self._plan_fields = suggestions, plan_fields
+    def __init__(self, dialog: Dialog[str], form: StartAgentForm, suggestions: StartFormSuggestions) -> None:
+        self._dialog, self._machine, self._form, self._suggestions = dialog, dialog.window_state, form, suggestions
 
     async def start_or_plan(self, request: CreateRow) -> str | FormError | None:
         """Return the result with which the form closes, an error to show in it, or None if the user went back to it."""
-        planned = await self._plan_fields.plan(request)
+        planned = await self._plan(request) if self._form.is_chosen_program_an_agent else Unplanned.ONE_TASK
         if isinstance(planned, str):
             await remember_prompt(request.task)
-        if planned is not Unplanned.STARTS_NOW:
+        if planned is not Unplanned.ONE_TASK:
             return planned if isinstance(planned, str | FormError) else None
+        if len(request.task) > PROMPT_CHARS:
+            return FormError("task", f"A task has at most {PROMPT_CHARS:,} characters")
+        if (task := await self._confirm_command(request.task)) is None:
+            return None
+        request = replace(request, task=task)
         if (
             request.worktree
             and await ask_if_due(self._dialog, self._machine, request.root, for_new_worktree=True) is False
@@ -56,6 +58,41 @@ class AgentStarter:
             self._machine.show_error(error.message)
             return ""
         return error
+
+    async def _plan(self, start: CreateRow) -> str | Unplanned | FormError:
+        """Plan the task unless it is an ordinary start, and return the id to select."""
+        form, field = self._form, "when"
+        try:
+            when = parse_condition(form.when, self._machine.local_machine_time())
+            field = "tries"
+            request = PlanTasks(
+                *(start.root, (ListedTask(start.task),), when, os.urandom(12).hex()),
+                agent=start.agent,
+                account=start.account,
+                arguments=start.arguments,
+                mode=start.mode,
+                tries=parse_tries(form.tries),
+                review=form.review,
+                base=start.base,
+                in_place=not start.worktree,
+                worktree=start.worktree if form.branch.strip() else "",
+                name=form.name.strip(),
+                size=start.size,
+            )
+            field = ""
+            return await plan_from_form(self._dialog, request)
+        except (UsageError, RefusedError) as error:
+            return FormError(field, f"Not planned: {error.message}")
+
+    async def _confirm_command(self, task: str) -> str | None:
+        """Return the task as it is to be sent, or None to go back. A command alone can mean nothing else."""
+        if not (begins_with_command(task) and task.split()[1:]):
+            return task
+        lines = (("Text", "The model reads all of it as its task"), ("Command", "The agent runs its own command"))
+        question = f"Send {task.split(maxsplit=1)[0]} as text, or as a command?"
+        dialog = ChoiceDialog(self._machine, question, lines, "Text", "Command", focus_confirm=True)
+        choice: int = await self._dialog.push_screen_and_await_result(dialog)
+        return (None, quote_command(task), task)[choice]
 
     async def _request_start(self, request: CreateRow) -> StartRowResult:
         """Ask the engine to start the agent. A branch name that the user typed is never replaced by another."""

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 _MAX_LINES, _SHORT_WINDOW_MAX_LINES = 6, 3
 """Maximum number of visible suggestions, in a normal window and in a short one."""
-_LIST_OF_FIELD = {"folder": "known", "account": "accounts", "base": "bases"}
+LIST_OF_FIELD = {"folder": "known", "account": "accounts", "base": "bases"}
 """The name of each field's list of suggestions, as used in the widgets' ids."""
 
 
@@ -76,7 +76,7 @@ class StartFormSuggestions:
 
     def attach_to_fields(self) -> None:
         """Connect the form's text fields to their suggestion lists. Call it once the dialog is mounted."""
-        for name, list_name in _LIST_OF_FIELD.items():
+        for name, list_name in LIST_OF_FIELD.items():
             field = self._get_text_field(name)
             field.intercepted_keys = frozenset({"tab", "enter", "up", "down"})
             field.key_handler = self._handle_key_in_base_branch_field if name == "base" else self._handle_key
@@ -89,7 +89,7 @@ class StartFormSuggestions:
         return self._dialog.get_cached_child(f"spawn-{name}", TextField)
 
     def _get_suggestion_list(self, field_name: str) -> LineList:
-        return self._dialog.get_cached_child(f"spawn-{_LIST_OF_FIELD[field_name]}", LineList)
+        return self._dialog.get_cached_child(f"spawn-{LIST_OF_FIELD[field_name]}", LineList)
 
     def _start_worker(self, job: WorkType[None], group: str, *, exclusive: bool = False) -> Worker[None]:
         return self._dialog.run_worker(job, group=group, exclusive=exclusive, exit_on_error=False)
@@ -101,11 +101,15 @@ class StartFormSuggestions:
         """Whether the fetched completions (`folders`) are for the path that is now in the folder field."""
         return self.listed_path == self._form.folder
 
+    @property
+    def project(self) -> str:
+        """The project of the form's folder; empty if it is not known yet."""
+        return self.folders.project if self.is_folder_list_up_to_date else ""
+
     def find_agent_working_in_folder(self) -> str:
         """Return the name of the agent that uses the form's folder; empty if there is none, or it is not known yet."""
-        project = self.folders.project if self.is_folder_list_up_to_date else ""
-        return project and _find_name_of_agent_using_folder(
-            self._dialog.window_state, project, counts_outside_agents=self._form.is_chosen_program_an_agent
+        return self.project and _find_name_of_agent_using_folder(
+            self._dialog.window_state, self.project, counts_outside_agents=self._form.is_chosen_program_an_agent
         )
 
     def suggest_branch_name(self, refused: Iterable[str] = ()) -> str:
@@ -164,9 +168,13 @@ class StartFormSuggestions:
 
     def refresh_suggestion_lists(self) -> None:
         max_lines = _SHORT_WINDOW_MAX_LINES if self._dialog.app.size.height < 30 else _MAX_LINES
-        self._autocompletes["folder"].show_suggestions(self._suggest_folders(), max_lines)
-        self._autocompletes["account"].show_suggestions(self._suggest_accounts(), max_lines)
-        self._autocompletes["base"].show_suggestions(self._suggest_base_branches(), max_lines)
+        suggest = {
+            "folder": self._suggest_folders,
+            "account": self._suggest_accounts,
+            "base": self._suggest_base_branches,
+        }
+        for name, autocomplete in self._autocompletes.items():
+            autocomplete.show_suggestions(suggest[name](), max_lines)
 
     def select_best_base_branch(self) -> None:
         if suggestions := self._suggest_base_branches():
@@ -203,7 +211,7 @@ class StartFormSuggestions:
     def active_autocomplete(self) -> Autocomplete:
         """The suggestions of the base branch or account field if it has focus, otherwise the folder suggestions."""
         return self._autocompletes[
-            next((name for name in _LIST_OF_FIELD if self._get_text_field(name).has_focus), "folder")
+            next((name for name in LIST_OF_FIELD if self._get_text_field(name).has_focus), "folder")
         ]
 
     def accept_clicked(self, clicked_list_id: str) -> None:

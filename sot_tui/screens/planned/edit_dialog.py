@@ -43,7 +43,7 @@ class EditTaskDialog(Dialog[None]):
         with Vertical(classes="frame"):
             yield show.SanitizedTextWidget(show.make_sanitized_content(f"Edit {self._planned.listed_as}", "b"))
             yield self._box
-            yield build_form_row("start", self._when)
+            yield build_form_row("when", self._when)
             yield KeyHintLine(self.WHERE)
 
     def on_mount(self) -> None:

@@ -1,4 +1,7 @@
-"""Shows a plan and what would stop it, and stores it once the user agrees."""
+"""Shows a plan, lets the user correct it and settle its warnings, and stores it once they agree.
+
+Every correction changes the request, and the engine then makes the plan anew.
+"""
 
 from __future__ import annotations
 
@@ -7,119 +10,321 @@ from dataclasses import replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
+from textual import on
+from textual.containers import Horizontal, Vertical
+from textual.content import Content
+from textual.widgets import Button
+
 from sot_tui.agents import catalog
-from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.engine.client import CreateRow, OpenShell, PlanTasks
-from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import format_condition
-from sot_tui.fleet.planned.task_list import looks_like_task_list, parse_task_list
-from sot_tui.fleet.planned.values import MODE, TRUST, check_limits
+from sot_tui.fleet.planned.task_list import BY_USER, MEANINGS, NESTINGS, PHASES, RUNS, ListLine, ListReport, TaskList
+from sot_tui.fleet.planned.values import PlanWarning
 from sot_tui.screens import show
-from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.dialogs.project import ask_if_due
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.dialogs.project import open_project_dialog
+from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
+from sot_tui.screens.planned.trust import ask_for_trust
+from sot_tui.screens.planned.wording import describe_mode
+from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
+from sot_tui.screens.widgets.reader import TextViewer
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Sequence
     from typing import Any
 
-    from sot_tui.engine.client import TaskPlan
-    from sot_tui.fleet.planned.values import PlanWarning
-    from sot_tui.screens.base_screen import BaseScreen
+    from textual.app import ComposeResult
 
-_YES, _OTHER = 1, 2
+    from sot_tui.engine.client import PlanTasks, TaskPlan
+    from sot_tui.screens.actions import UserAction
+    from sot_tui.screens.window_state import WindowState
+
+_REMEDIES = {
+    topics.TRUST: "show its question",
+    topics.MODE: "change the mode",
+    topics.SETUP: "set up the project",
+    topics.CHECK: "set up the project",
+    topics.NESTING: "make such lines tasks",
+    topics.PROSE: "leave it out",
+    topics.OUTWARD: "leave it out",
+    topics.RED_TEST: "give each phase one agent",
+    topics.COMMAND: "send it as a command",
+    topics.FILES: "attach it to the tasks",
+}
+_LABEL_CELLS, _FRAME_ROWS, _NOTE_ROWS = 14, 8, 3
 
 
 class Unplanned(Enum):
     """Why the form's task was not planned."""
 
     CANCELLED = auto()
-    STARTS_NOW = auto()
-    """It is one ordinary task."""
+    ONE_TASK = auto()
 
 
-async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | Unplanned:
-    """Plan the request's one text, as several tasks if it is a list. Return the id to select. Raises RefusedError."""
-    text, outcome = request.tasks[0].text, Unplanned.STARTS_NOW
-    if looks_like_task_list(text):
-        try:
-            listed = await _confirm_and_plan(screen, replace(request, tasks=tuple(parse_task_list(text))), "One task")
-        except (UsageError, RefusedError) as error:
-            lines = (("Why", error.message),)
-            dialog = ConfirmDialog(
-                screen.window_state, "This list cannot be planned. Make it one task?", lines, "One task"
-            )
-            listed = outcome if await screen.push_screen_and_await_result(dialog) else Unplanned.CANCELLED
-        if listed is not outcome:
-            return listed
-    return await _confirm_and_plan(screen, request) if request.when.kind or request.tries or request.review else outcome
+def _cycle(choices: Sequence[str], current: str) -> str:
+    return choices[(choices.index(current) + 1) % len(choices)] if current in choices else choices[0]
 
 
-async def _confirm_and_plan(screen: BaseScreen[Any], request: PlanTasks, alternative: str = "") -> str | Unplanned:
-    machine, count = screen.window_state, show.pluralize(len(request.tasks), "task")
-    check_limits([task.text for task in request.tasks])
-    has_worktree = not request.in_place or len(request.tasks) > 1
-    if (
-        has_worktree
-        and await ask_if_due(screen, machine, request.root, for_new_worktree=True, needs_check=True) is False
-    ):
-        return Unplanned.CANCELLED
-    plan = await _send(screen, replace(request, preview=True))
-    if not screen.is_open:
-        return Unplanned.CANCELLED
-    lines = [("Warning", f"{one.problem}. {_describe_remedy(one, request)}") for one in plan.warnings]
-    lines.append(("How", plan.sentence))
-    numbers = {task.folder: str(number) for number, task in enumerate(plan.tasks, 1)}
-    for task in plan.tasks:
-        when = task.when._replace(name=numbers.get(task.when.folder, task.when.name))
-        lines.append((numbers[task.folder], f"{task.title} ({format_condition(when, machine.now())})"))
-    question = f"Plan {count} in {os.path.basename(plan.tasks[0].project)}?"
-    dialog = ConfirmDialog(machine, question, tuple(lines), "Plan", alternative, focus_confirm=True)
-    if (choice := await screen.push_screen_and_await_result(dialog)) != _YES:
-        return Unplanned.STARTS_NOW if choice == _OTHER else Unplanned.CANCELLED
-    if detour := await _offer_to_settle_trust(screen, request, plan):
-        return detour
-    first = (await _send(screen, request)).tasks[0].id
-    machine.form = None
-    await machine.poll_briefly_until_true(lambda: first in machine.fleet.planned)
-    machine.show_success(f"Planned {count}. They need no open dashboard" if request.tasks[1:] else "Planned the task")
-    return first
+class PlanDialog(YesNoDialog[str | Unplanned]):
+    """Returns the id of the line to select, unless nothing was planned. `request` has the user's changes."""
 
+    WHERE = KeyContext.PLAN
+    AUTO_FOCUS = "#plan-confirm"
+    OFFERS = True
+    DEFAULT_CSS = """
+    PlanDialog #plan-lines, PlanDialog #plan-text { border: hkey $foreground 20%; }
+    PlanDialog #plan-text { display: none; }
+    PlanDialog #plan-buttons { height: 1; align-horizontal: right; }
+    PlanDialog #plan-buttons Button { margin: 0 0 0 1; }
+    """
 
-async def _offer_to_settle_trust(screen: BaseScreen[Any], request: PlanTasks, plan: TaskPlan) -> str | Unplanned:
-    """Offer to open the agent at its own question of trust, which we never answer. Return "" to go on planning."""
-    machine, warning = screen.window_state, next((one for one in plan.warnings if one.topic == TRUST), None)
-    if warning is None:
-        return ""
-    way_back = f"then press {key_label_for('new_agent')}: your tasks are kept in the form"
-    lines = (("Open it", f"Answer it once for all worktrees, {way_back}"), ("Plan anyway", "Each task may stop there"))
-    dialog = ConfirmDialog(machine, warning.problem, lines, "Open it", "Plan anyway", focus_confirm=True)
-    if (choice := await screen.push_screen_and_await_result(dialog)) != _YES:
-        return "" if choice else Unplanned.CANCELLED
-    start = CreateRow("", plan.tasks[0].project, request.agent, account=request.account, size=request.size)
-    result = await machine.client.run_command(replace(start, arguments=request.arguments or ()))
-    if not result.good:
-        result = await machine.client.run_command(OpenShell(start.root, request.size))
-        way_back = f"after you run {request.agent} in this shell; {way_back}"
-    if not result.good:
-        raise RefusedError(result.sentence)
-    await machine.wait_until_terminal_listed(result.row)
-    machine.show_success(f"Answer its question, {way_back}")
-    return make_terminal_agent_id(result.row)
+    def __init__(self, window_state: WindowState, request: PlanTasks, plan: TaskPlan, *, may_be_one: bool) -> None:
+        super().__init__(window_state)
+        self.request, self._plan, self._may_be_one = request, plan, may_be_one
+        self._rows: list[PlanWarning | ListLine] = []
+        self._waits: dict[ListLine, str] = {}
+        self._error, self._has_offered_trust = "", False
+        self._lines, self._viewer = LineList(self._paint, id="plan-lines"), TextViewer(id="plan-text")
+        self._lines.can_focus = self._viewer.can_focus = False
 
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SanitizedTextWidget(id="plan-head")
+            yield from (self._lines, self._viewer, show.SanitizedTextWidget(id="plan-notes"))
+            with Horizontal(id="plan-buttons"):
+                yield ConfirmationButton("Cancel", "back", id="plan-back")
+                yield ConfirmationButton("Plan", "confirm", id="plan-confirm", variant="primary")
+                if self._may_be_one:
+                    yield ConfirmationButton("One task", "confirm_alternative", id="plan-confirm_alternative")
+            yield KeyHintLine(self.WHERE)
 
-async def _send(screen: BaseScreen[Any], request: PlanTasks) -> TaskPlan:
-    plan = await screen.window_state.client.run_command(request)
-    if not (plan.good and plan.tasks):
-        raise RefusedError(plan.sentence)
-    return plan
+    def on_mount(self) -> None:
+        self._show_plan(self.request, self._plan)
 
+    # -- drawing -------------------------------------------------------------------------------------------------------
 
-def _describe_remedy(warning: PlanWarning, request: PlanTasks) -> str:
-    if warning.topic == TRUST:
-        return "You can answer it in the next step"
-    if warning.topic == MODE:
-        modes = [
-            name for name, _ in catalog.get_agent_definition(request.agent).start_modes[:1] if name != request.mode
+    @property
+    def _reading(self) -> ListReport:
+        return self._plan.reading or ListReport(TaskList(), tuple(ListLine(0, task.title) for task in self._plan.tasks))
+
+    @property
+    def _selected(self) -> PlanWarning | ListLine:
+        return self._rows[int(self._lines.selected_key or 1) - 1]
+
+    def _show_plan(self, request: PlanTasks, plan: TaskPlan) -> None:
+        selected = self._selected if self._rows else None
+        if request.source and plan.reading and plan.reading.source.text:  # what was shown is what gets planned
+            request = replace(request, source=request.source._replace(text=plan.reading.source.text))
+        self.request, self._plan, self._error = request, plan, ""
+        numbers = {task.folder: str(number) for number, task in enumerate(plan.tasks, 1)}
+        waits = (task.when._replace(name=numbers.get(task.when.folder, task.when.name)) for task in plan.tasks)
+        tasks = (line for line in self._reading.lines if line.is_task)
+        self._waits = {
+            line: format_condition(when, self.window_state.now()) for line, when in zip(tasks, waits, strict=False)
+        }
+        self._rows = [*plan.warnings, *self._reading.lines] or [ListLine(0, "", plan.sentence)]
+        self._lines.set_line_keys(LineNumberKeys(len(self._rows)))
+        for number, row in enumerate(self._rows, 1):
+            if isinstance(row, ListLine) and isinstance(selected, ListLine) and row.line <= selected.line:
+                self._lines.select_key(str(number))
+        self.on_resize()
+
+    def _list_settings(self) -> list[tuple[str, str]]:
+        source, request = self._reading.source, self.request
+        settings = [("Run", MEANINGS.get(source.run, ""))] * bool(request.source)
+        settings += [("Nested items", MEANINGS.get(source.nested, ""))] * bool(self._reading.first_nested)
+        return [*settings, ("Mode", describe_mode(request.agent, request.mode, request.arguments or ()))]
+
+    @on(LineList.Moved)
+    def on_resize(self) -> None:
+        width, plan, row = self.usable_width(self.MAX_WIDTH), self._plan, self._selected
+        project = os.path.basename(plan.tasks[0].project if plan.tasks else self.request.root)
+        title = self.window_state.prefix_title_with_machine(
+            f"Plan {show.pluralize(len(plan.tasks), 'task')} in {project}?"
+        )
+        head = [show.make_sanitized_content(show.fit_to_width(title, width), "b")]
+        head += [show.format_with_hanging_indent(*setting, width, _LABEL_CELLS) for setting in self._list_settings()]
+        note, style = self._reading.note, "$second"
+        if self._error:
+            note, style = self._error, "b $error"
+        elif isinstance(row, PlanWarning):
+            note, style = f"{row.problem}. {self._describe_remedy(row)}.", ""
+        rows = [
+            *show.wrap_text(show.shorten_to_lines(show.sanitize(note), width, _NOTE_ROWS), width),
+            *[""] * _NOTE_ROWS,
         ]
-        return f'Cancel and choose the Mode "{modes[0]}", or change its settings' if modes else "Check its own settings"
-    return warning.remedy or f"To set it up, press {key_label_for('set_up_project')} in the list"
+        notes = [Content.styled(line, style) for line in rows[: _NOTE_ROWS if plan.warnings or note else 0]]
+        notes += [Content.styled(line, "$faint") for line in show.wrap_text(show.sanitize(plan.sentence), width)]
+        self.set_widget_text("plan-head", Content("\n").join(head))
+        self.set_widget_text("plan-notes", Content("\n").join(notes))
+        room = max(1, self.app.size.height - _FRAME_ROWS - len(head) - len(notes) + 1)
+        self._lines.styles.height, self._viewer.styles.height = min(room, len(self._rows)) + 2, room + 2
+        self.update_key_hint_line()
+
+    def _describe_remedy(self, warning: PlanWarning) -> str:
+        if warning.topic not in _REMEDIES or (warning.remedy and warning.topic != topics.TRUST):
+            return warning.remedy
+        if warning.topic == topics.MODE and self.explain_why_action_unavailable("mode"):
+            return "Check its own settings"
+        return f"Press {key_label_for('settle', self.WHERE)} to {_REMEDIES[warning.topic]}"
+
+    def _paint(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
+        row = self._rows[int(key) - 1]
+        if isinstance(row, PlanWarning):
+            sign, text, end, part = "!", row.problem, "", "strong"
+        elif row in self._waits:
+            sign, text, end, part = str([*self._waits].index(row) + 1), row.title, self._waits[row], ""
+        else:
+            sign, text, end, part = (
+                "",
+                "  " * row.is_step + row.title,
+                row.left_out and f"left out: {row.left_out}",
+                "dim",
+            )
+        end = show.sanitize(end and f"  {end}")[: width * 2 // 3]
+        return (
+            StyledTextSpan("▌" if selected else " ", "bar"),
+            StyledTextSpan(
+                show.fit_to_width(show.sanitize(f"{sign:>2} {text}"), width - 2 - show.cell_width(end)), part
+            ),
+            StyledTextSpan(end, "second"),
+        )
+
+    # -- keys ----------------------------------------------------------------------------------------------------------
+
+    def explain_why_action_unavailable(self, name: str) -> str:
+        row = self._selected
+        is_possible = {
+            "confirm": self._plan.tasks,
+            "run": self.request.source,
+            "details": self._reading.first_nested,
+            "leave_out": isinstance(row, ListLine) and row.line,
+            "text": isinstance(row, ListLine) and (row.is_task or row.is_step),
+            "settle": isinstance(row, PlanWarning),
+            "mode": catalog.get_agent_definition(self.request.agent).start_modes,
+        }
+        return (
+            super().explain_why_action_unavailable(name) if is_possible.get(name, True) else "That does not apply here"
+        )
+
+    def get_key_hint_label(self, action: UserAction) -> str:
+        row = self._selected
+        return "put back" if action.name == "leave_out" and isinstance(row, ListLine) and row.left_out else action.label
+
+    @on(Button.Pressed)
+    async def _handle_button_press(self, event: Button.Pressed) -> None:
+        await self.action_act(str(event.button.id).removeprefix("plan-"))
+
+    def get_action_owner(self, name: str) -> object:
+        scrolled = self._viewer if self._viewer.display else self._lines
+        return scrolled if name in {"up", "down", "page_up", "page_down"} else self
+
+    def action_back(self) -> None:
+        if self._viewer.display:
+            self._show_text("")
+        else:
+            self.dismiss(Unplanned.CANCELLED)
+
+    def action_confirm_alternative(self) -> None:
+        self.dismiss(Unplanned.ONE_TASK)
+
+    def action_text(self) -> None:
+        if self._viewer.display:
+            self._show_text("")
+        else:
+            self._revise(shown=sum(line.line <= self._selected.line for line in self._waits))
+
+    def _show_text(self, text: str) -> None:
+        self._lines.display, self._viewer.display = not text, bool(text)
+        self._viewer.show_text(text)
+
+    # -- corrections ---------------------------------------------------------------------------------------------------
+
+    def _start(self, job: Awaitable[None]) -> None:
+        self.run_worker(job, group=OPENING, exit_on_error=False)
+
+    def _revise(self, **changes: Any) -> None:
+        self._start(self._preview(replace(self.request, **changes)))
+
+    def _revise_list(self, **changes: Any) -> None:
+        self._revise(source=(self.request.source or TaskList())._replace(**changes))
+
+    async def _preview(self, request: PlanTasks) -> None:
+        plan = await self.window_state.client.run_command(replace(request, preview=True))
+        if self.is_open and plan.good:
+            self._show_text(plan.shown_text)
+            self._show_plan(replace(request, shown=0), plan)
+        elif self.is_open:
+            self._error = plan.sentence
+            self.on_resize()
+
+    def action_run(self) -> None:
+        self._revise_list(run=_cycle(RUNS, self._reading.source.run))
+
+    def action_details(self) -> None:
+        self._revise_list(nested=_cycle(NESTINGS, self._reading.source.nested))
+
+    def action_mode(self) -> None:
+        modes = [name for name, _ in catalog.get_agent_definition(self.request.agent).start_modes]
+        self._revise(mode=_cycle(["", *modes], self.request.mode))
+
+    def action_leave_out(self) -> None:
+        row, source = self._selected, self._reading.source
+        reason = row.left_out if isinstance(row, ListLine) else ""
+        if reason in {"", BY_USER}:
+            self._revise_list(skip=tuple({*source.skip} ^ {row.line}))
+        else:
+            self._revise_list(keep=(*source.keep, row.line))
+
+    def action_settle(self) -> None:
+        match topic := self._selected.topic if isinstance(self._selected, PlanWarning) else "":
+            case topics.MODE:
+                self.action_mode()
+            case topics.NESTING:
+                self.action_details()
+            case topics.PROSE | topics.OUTWARD:
+                self.action_leave_out()
+            case topics.RED_TEST:
+                self._revise_list(run=PHASES)
+            case topics.COMMAND:
+                self._revise(commands=True)
+            case topics.FILES:
+                self._revise(attach_files=True)
+            case _:
+                self._start(self._settle_outside(topic))
+
+    async def _settle_outside(self, topic: str) -> None:
+        """Settle a warning in another dialog. For one that needs a shell, this only looks again."""
+        if topic in {topics.SETUP, topics.CHECK}:
+            await open_project_dialog(self, self.window_state, self.request.root)
+        elif topic == topics.TRUST:
+            self._has_offered_trust = True
+            self._set_border_subtitle("Waiting for the agent …")
+            terminal = await ask_for_trust(self, self.request, self._plan.tasks[0].project)
+            self._set_border_subtitle("")
+            if terminal and self.is_open:
+                self.dismiss(terminal)
+                return
+        await self._preview(self.request)
+
+    def action_confirm(self) -> None:
+        is_untrusted = any(warning.topic == topics.TRUST for warning in self._plan.warnings)
+        self._start(
+            self._settle_outside(topics.TRUST) if is_untrusted and not self._has_offered_trust else self._store()
+        )
+
+    async def _store(self) -> None:
+        machine, request, read = self.window_state, self.request, self._reading.source
+        source = request.source and request.source._replace(run=read.run, nested=read.nested)
+        plan = await machine.client.run_command(replace(request, source=source))
+        if not (plan.good and plan.tasks):
+            self._error = f"Not planned: {plan.sentence}"
+            self.on_resize()
+            return
+        machine.form = None
+        await machine.poll_briefly_until_true(lambda: plan.tasks[0].id in machine.fleet.planned)
+        count = len(plan.tasks)
+        machine.show_success(f"Planned {count} tasks. They need no open dashboard" if count > 1 else "Planned the task")
+        self.dismiss(plan.tasks[0].id)

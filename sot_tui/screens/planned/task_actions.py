@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import CancelTask, ChangeTask
 from sot_tui.fleet.planned.conditions import NOW
 from sot_tui.screens import show
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog
 
 if TYPE_CHECKING:
@@ -51,9 +51,13 @@ async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[WindowState, P
     for machine, task in tasks:
         followers = (other for other in machine.fleet.planned.values() if other.when.folder == task.folder)
         facts += [("Holds", other.listed_as) for other in followers if other.id not in ids]
-    count = show.pluralize(len(tasks), "planned task")
-    if await screen.push_screen_and_await_result(
-        ConfirmDialog(screen.window_state, f"Remove {count}?", tuple(facts), "Remove")
-    ):
-        outcomes = [await machine.client.run_command(CancelTask(task.id)) for machine, task in tasks]
+    (machine, first), count = tasks[0], show.pluralize(len(tasks), "planned task")
+    listed = sum(other.is_in_list_of(first) for other in machine.fleet.planned.values()) * (len(tasks) == 1)
+    whole = f"Whole list of {listed}" if listed > 1 else ""
+    dialog = ConfirmDialog(
+        screen.window_state, f"Remove {count}?", tuple(facts), Dangerous("Remove"), whole and Dangerous(whole)
+    )
+    if choice := await screen.push_screen_and_await_result(dialog):
+        outcomes = [await machine.client.run_command(CancelTask(task.id, choice == 2)) for machine, task in tasks]
+        count = show.pluralize(listed, "planned task") if choice == 2 else count
         screen.window_state.show_success_or_error(min(outcomes, key=lambda one: one.good), f"Removed {count}")

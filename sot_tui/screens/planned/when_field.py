@@ -53,7 +53,7 @@ class WhenField(Vertical):
     def __init__(self, text: str, get_fleet: Callable[[], Fleet], leave: Callable[[str], object]) -> None:
         super().__init__()
         self._get_fleet, self._leave = get_fleet, leave
-        self.field = TextField(text, "now; or in turn, after NAME, at 02:00 …", id="spawn-when", compact=True)
+        self.field = TextField(text, "Now. Or in turn, after NAME, at 02:00 …", id="spawn-when", compact=True)
         self.field.intercepted_keys = frozenset({"up", "down", "tab", "enter"})
         self.field.key_handler = self._handle_key
         self._lines = LineList(paint_suggestion)

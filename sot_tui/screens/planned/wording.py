@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.agents import arguments, catalog
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.fleet.planned.values import PlannedTask
 
 ACTION_LABELS = {
@@ -27,6 +30,13 @@ _SHOWN_CHARS = 4000
 
 def explain_not_started(name: str) -> str:
     return f"{name} has not started. Press {key_label_for('run_again')} to start it now"
+
+
+def describe_mode(agent: str, mode: str, argv: Sequence[str]) -> str:
+    if mode:
+        return f"{mode} mode"
+    is_own = arguments.strip_permission_mode(catalog.get_agent_definition(agent), argv) == tuple(argv)
+    return "your usual permissions" if is_own else "permissions as its arguments say"
 
 
 def format_planned_task(task: PlannedTask, now: float) -> Content:

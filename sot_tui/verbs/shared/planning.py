@@ -6,24 +6,25 @@ import os
 from contextlib import ExitStack
 
 from sot_tui.agents import catalog
+from sot_tui.agents.prompting.prompt_file import read_prompt_file
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, UsageError
 from sot_tui.base.json_values import JsonDecodingError, decode_stored_or_none, decode_value, encode_value
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import sanitize_line
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line, sanitize_lines
+from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import format_condition, parse_condition
-from sot_tui.fleet.planned.task_list import ListedTask, parse_task_list
-from sot_tui.fleet.planned.values import MODE, PlannedTask, PlanWarning, check_limits, parse_tries
+from sot_tui.fleet.planned.task_list import MEANINGS, NESTINGS, RUNS, ListedTask, ListLine, ListReport, TaskList
+from sot_tui.fleet.planned.values import PlannedTask, PlanWarning, parse_tries
 from sot_tui.verbs.machines import remote_agents, remote_spawn
 from sot_tui.verbs.shared.console import print_result, print_stderr
-from sot_tui.verbs.shared.prompt_file import read_prompt_file
 from sot_tui.wire.local_engine import LocalEngineClient
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 from sot_tui.work.working_copy.values import ProjectQuestion
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
     from typing import Any
 
     from sot_tui.base.options import ParsedArgs
@@ -31,6 +32,25 @@ if TYPE_CHECKING:
     from sot_tui.session.spawning import SpawnRequest
     from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
     from sot_tui.wire.machines.stored import RemoteMachine
+
+_REMEDIES = {
+    topics.NESTING: "Say which: --nested details, or --nested followers",
+    topics.PROSE: f"To go on, give --run with {' or '.join(RUNS)}; --skip {{}} leaves it out",
+    topics.OUTWARD: "To leave it out: --skip {}",
+    topics.RED_TEST: "To give one agent the whole phase: --run phases",
+    topics.COMMAND: "To send it as a command: --commands",
+    topics.FILES: "Commit it first",
+}
+
+
+class _Plan(NamedTuple):
+    """What a command needs of `TaskPlan`."""
+
+    sentence: str
+    tasks: tuple[PlannedTask, ...] = ()
+    warnings: tuple[PlanWarning, ...] = ()
+    reading: ListReport | None = None
+    shown_text: str = ""
 
 
 def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine: RemoteMachine | None) -> ExitCode:
@@ -42,9 +62,9 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
         raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
     if bool(request.task.strip()) == ("--tasks" in values):
         raise UsageError("give either --task or --tasks")
-    tasks = parse_task_list(read_prompt_file(values["--tasks"])) if "--tasks" in values else [ListedTask(request.task)]
-    check_limits([task.text for task in tasks])
+    source = _read_list(args, is_local=machine is None)
     fields = {
+        "tasks": [] if source else [encode_value(ListedTask(request.task))],
         "when": encode_value(parse_condition(values.get("--when", ""), now)),
         "tries": parse_tries(values.get("--tries", "")),
         "review": args.has_option("--review"),
@@ -52,6 +72,9 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
         "account": request.account,
         "arguments": request.arguments,
     }
+    # An older engine refuses a field that it does not know.
+    fields |= {"source": encode_value(source)} if source else {}
+    fields |= {"commands": True} if args.has_option("--commands") else {}
     with ExitStack() as connections:
         session = (
             connections.enter_context(remote_agents.open_remote_daemon_session(home, machine)) if machine else None
@@ -62,17 +85,64 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
             if session
             else os.path.abspath(request.folder)
         )
-        fields["tasks"] = [encode_value(task) for task in tasks]
+        if "--show" in values:
+            return _show_text(engine, fields, values["--show"])
         may_ask = os.isatty(0) and not args.has_option("--yes", "--dry-run")
         if may_ask:
             _settle_project(engine, fields["root"])
-        _print_plan(engine.run_command("plan_tasks", preview=True, **fields), now)
+        count = _print_plan(_preview(engine, fields), now)
         if args.has_option("--dry-run"):
             return ExitCode.OK
-        if may_ask and len(tasks) > 1 and not _ask("Go ahead?"):
+        if may_ask and count > 1 and not _ask("Go ahead?"):
             raise RefusedError("nothing was planned")
-        engine.run_command("plan_tasks", id=os.urandom(12).hex(), **fields)
-    print_result(f"Planned {len(tasks)} task{'s' * (len(tasks) > 1)}. To cancel one: sot-tui despawn NAME")
+        planned = _decode(engine.run_command("plan_tasks", id=os.urandom(12).hex(), **fields)).tasks
+    cancel = f"{planned[-1].listed_as if planned else 'NAME'}{' --list' * (count > 1)}"
+    print_result(sanitize_line(f"Planned {count} task{'s' * (count > 1)}. To cancel: sot-tui despawn {cancel}"))
+    return ExitCode.OK
+
+
+def _read_list(args: ParsedArgs, *, is_local: bool) -> TaskList | None:
+    values = args.values_by_option_name
+    if (path := values.get("--tasks")) is None:
+        return None
+    for option, choices in (("--run", RUNS), ("--nested", NESTINGS)):
+        if values.get(option, choices[0]) not in choices:
+            raise UsageError(f"{option} takes {' or '.join(choices)}")
+    skip, keep = (
+        _parse_lines(value for name, value in args.options if name == option) for option in ("--skip", "--keep")
+    )
+    known_as = os.path.abspath(path) if is_local and os.path.isfile(path) and not path.startswith("/dev/") else ""
+    return TaskList(
+        read_prompt_file(path) or "\n", known_as, values.get("--run", ""), values.get("--nested", ""), skip, keep
+    )
+
+
+def _parse_lines(values: Iterable[str]) -> tuple[int, ...]:
+    try:
+        return tuple(int(word) for value in values for word in value.replace(",", " ").split())
+    except ValueError:
+        raise UsageError("give lines by their numbers, as in: --skip 4,12") from None
+
+
+def _decode(reply: Mapping[str, Any]) -> _Plan:
+    try:
+        plan: _Plan = decode_value(_Plan, reply, lenient=True)
+    except JsonDecodingError as error:
+        raise SotError(f"the plan could not be read: {error}") from error
+    return plan
+
+
+def _preview(engine: LocalEngineClient | RemoteDaemonSession, fields: Mapping[str, object], **more: int) -> _Plan:
+    return _decode(engine.run_command("plan_tasks", preview=True, **fields, **more))
+
+
+def _show_text(engine: LocalEngineClient | RemoteDaemonSession, fields: Mapping[str, object], line: str) -> ExitCode:
+    reading = _preview(engine, fields).reading
+    lines = [str(one.line) for one in reading.lines if one.is_task] if reading else []
+    if line not in lines:
+        raise UsageError(f"no task of the plan begins on line {sanitize_line(line, 20)}")
+    text = _preview(engine, fields, shown=lines.index(line) + 1).shown_text
+    print_result(sanitize_lines(text, len(text)))
     return ExitCode.OK
 
 
@@ -94,21 +164,38 @@ def _settle_project(engine: LocalEngineClient | RemoteDaemonSession, folder: str
             engine.run_command("save_project_settings", folder=folder, answer=encode_value(question.proposed))
 
 
-def _print_plan(plan: Mapping[str, Any], now: float) -> None:
-    try:
-        tasks = decode_value(tuple[PlannedTask, ...], plan.get("tasks"), lenient=True)
-        warnings = decode_value(tuple[PlanWarning, ...], plan.get("warnings"), lenient=True)
-    except JsonDecodingError as error:
-        raise SotError(f"the plan could not be read: {error}") from error
-    for task in tasks:
-        print_result(sanitize_line(f"  {task.listed_as}, {format_condition(task.when, now)}: {task.title}", 200))
-    print_result(sanitize_line(plan["sentence"], 600))
-    for warning in warnings if tasks else ():
-        print_stderr(sanitize_line(f"warning: {warning.problem}. {_describe_remedy(warning, tasks[0].agent)}", 600))
+def _print_plan(plan: _Plan, now: float) -> int:
+    """Return the number of tasks. Raises UsageError if there is none, or if the list's shape does not decide."""
+    reading, tasks = plan.reading, iter(plan.tasks)
+    for line in reading.lines if reading else [ListLine(0, "")] * len(plan.tasks):
+        text = f"left out, {line.left_out}: {line.title}" if line.left_out else line.title
+        if line.is_task and (task := next(tasks, None)):
+            text = f"{task.listed_as}, {format_condition(task.when, now)}: {task.title}"
+        print_result(sanitize_line(f"{f'line {line.line:<4}' if line.line else ' '} {'  ' * line.is_step}{text}", 240))
+    if reading and reading.note:
+        print_result(sanitize_line(reading.note))
+    if not plan.tasks:
+        raise UsageError(
+            sanitize_line(plan.sentence) + "; --keep LINE plans one that is left out" * bool(reading and reading.lines)
+        )
+    if reading:
+        nested = (
+            f" Nested items, as on line {reading.first_nested}, are {MEANINGS.get(reading.source.nested)} (--nested)."
+        )
+        print_result(f"To be run: {MEANINGS.get(reading.source.run)} (--run).{nested * bool(reading.first_nested)}")
+    print_result(sanitize_line(plan.sentence, 600))
+    for warning in sorted(plan.warnings, key=lambda warning: warning.topic in topics.DOUBTS):
+        text = sanitize_line(f"{warning.problem}. {_describe_remedy(warning, plan.tasks[0].agent)}", 600)
+        if warning.topic in topics.DOUBTS:
+            raise UsageError(text)
+        print_stderr(f"warning: {text}")
+    return len(plan.tasks)
 
 
 def _describe_remedy(warning: PlanWarning, agent: str) -> str:
-    if warning.topic != MODE:
+    if warning.topic in _REMEDIES:
+        return _REMEDIES[warning.topic].format(warning.line)
+    if warning.topic != topics.MODE:
         return warning.remedy or f"To set it up, {HOW_TO_ANSWER}, or plan in a terminal without --yes"
     modes = catalog.get_agent_definition(agent).start_modes
     return f"To choose a mode, end the command with, say: -- {modes[0][1]}" if modes else "Check its own settings"

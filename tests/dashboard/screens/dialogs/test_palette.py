@@ -217,6 +217,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             keys.discard("q")  # quits the dialog, which covers the dashboard
         if action.name == "confirm_alternative":
             keys.discard("A")  # labels a confirmation's third button, as y and n do the other two
+        if action.where is KeyContext.PLAN and action.label:
+            keys.discard(action.label[0])  # a choice in a dialog, by the first letter of its label
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))
     assert {key: names for key, names in meanings.items() if len(names) > 1} == {}

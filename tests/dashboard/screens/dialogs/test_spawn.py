@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import re
 import signal
 import subprocess
 from contextlib import suppress
@@ -123,13 +122,14 @@ async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monk
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.click_key("new agent")
         await until_open(opened)
+        await opened.pilot.click("#spawn-summary")
         await opened.pilot.click("#spawn-folder")
         form(opened).query_one("#spawn-folder", Input).value = f"{folder.parent}/A"
         known = form(opened).query_one("#spawn-known", LineList)
         await opened.until(lambda: list(known.line_keys) == [str(folder)] and known.region.height, "the folder")
-        await opened.pilot.click(known, offset=(4, 0))
-        assert form(opened).query_one("#spawn-folder", Input).value == f"{folder}/"
-        pick = form(opened).query_one(RadioGroup)
+        while form(opened).query_one("#spawn-folder", Input).value != f"{folder}/":
+            await opened.pilot.click(known, offset=(4, 0))  # a list that has just moved ignores clicks
+        pick = form(opened).query_one("#spawn-agent", RadioGroup)
         await opened.pilot.click(pick, offset=(f"{pick.content}".index("shell") + 1, 0))
         await opened.until(lambda: pick.selected_key == "none", "the shell")
         await opened.pilot.click("#spawn-start")
@@ -186,8 +186,8 @@ async def test_base_when_a_worktree_is_chosen_then_it_is_shown_and_completed_and
         )
         opened.app.window_state.form = StartAgentForm("/src/a", where="worktree", task="x")
         await press(opened, "n")
-        await opened.until(lambda: re.search(r"Base +main", opened.screen_text()), "the default base")
-        form(opened).query_one("#spawn-base").focus()
+        await opened.until(lambda: "worktree from main" in opened.screen_text(), "the default base")
+        await press(opened, *["tab"] * 5)
         await opened.until(lambda: "origin/main" in opened.screen_text(), "the branches")
         assert "^s start" in opened.screen_text()
         await press(opened, *keys.split(), "ctrl+s")
@@ -208,6 +208,8 @@ async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the
         ):
             await press(opened, *keys.split())
             assert left(opened).folder == folder
+            await opened.pilot.click("#spawn-task")
+            await press(opened, "tab")
             assert all(name in opened.screen_text() for name in ("○ GitHub Copilot CLI", "○ a command", "^s start"))
             await press(opened, "escape")
 
@@ -254,6 +256,8 @@ async def test_where_is_unmarked_until_the_folder_is_known_and_a_new_worktree_na
         opened.app.window_state.form = StartAgentForm(f"/src/{name}")
         opened.nav.select(f"{name}-box")
         await opened.pilot.press("n")
+        await opened.until(lambda: "Claude Code · now · your usual permissions" in opened.screen_text())
+        await opened.pilot.click("#spawn-summary")
         await opened.until(lambda: "○ this folder ○ a new worktree" in " ".join(opened.screen_text().split()))
         go.set()
         await opened.until(lambda: "● a new worktree" in opened.widget_text("#spawn-where"))
@@ -550,3 +554,17 @@ async def test_branch_when_its_name_is_taken_then_only_a_suggested_one_gets_a_nu
         await opened.until(lambda: ("choose another Branch" if typed else "Started a") in opened.screen_text())
         asked = [request.worktree for request in opened.engine.commands_of_type(CreateRow)]
         assert asked == (["go-3"] if typed else ["go-2", "go-3", "go-4"])
+
+
+@pytest.mark.parametrize(("chars", "kept"), [(150_000, 150_000), (600_000, 0)])
+async def test_paste_when_it_is_long_then_it_is_taken_whole_or_not_at_all(chars, kept):
+    client = FakeClient(fleet_with_rows())
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("n")
+        await app.screen.query_one("#spawn-task").paste(("x" * 999 + "\n") * (chars // 1000))
+        await pilot.pause()
+        assert len(app.window_state.form.task) == kept
+        await pilot.press(*["ctrl+s"] * bool(kept))
+        assert ("at most 100,000" if kept else "Not pasted") in str(app.screen.query_one("#spawn-result").content)
+        assert not client.commands_of_type(CreateRow)

@@ -80,8 +80,10 @@ def test_first_merge(user, machine, kind):
     user.open_dashboard()
 
     screen.press("n")
-    sees("● this folder")
+    sees("in this folder")
     user.write("Please raise the tax to 21 percent")
+    screen.press("Tab")
+    sees("○ a new worktree")
     screen.click("○ a new worktree")
     sees("wt/raise-tax-21")
     screen.press("C-s")
@@ -91,7 +93,7 @@ def test_first_merge(user, machine, kind):
     sees("Removed its worktree and branch")
 
     screen.press("n")
-    sees("● a new worktree")
+    sees("in a new worktree")
     user.write("Raise the tax to 99 percent")
     screen.press("C-s")
     merge_when_finished()

@@ -1,0 +1,54 @@
+"""Finds out whether a listed task is already planned, running or merged. It runs git, so call it in a thread."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.errors import UnreadableError
+from sot_tui.engine.planned.lists.reading import EarlierTask
+from sot_tui.fleet.planned.task_file import RUNNING
+from sot_tui.fleet.planned.task_list import fingerprint
+from sot_tui.work import git
+from sot_tui.work.branches import landed
+from sot_tui.work.merge import records
+from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
+
+
+class EarlierTasks:
+    def __init__(self, home: CommHome, project: str, contents: TaskFileContents) -> None:
+        self._home, self._active = home, contents.tasks
+        tasks = [stored for stored in (*contents.finished, *contents.tasks) if stored.task.project == project]
+        self._by_key = {key: stored for stored in tasks for key in stored.keys or (fingerprint(stored.task.text),)}
+        self._latest_in = {stored.task.folder: stored for stored in tasks}
+
+    def find(self, key: str) -> EarlierTask | None:
+        """Return None also for a task whose work was discarded, so that it can be tried again."""
+        if (stored := self._by_key.get(key)) is None:
+            return None
+        task = stored.task
+        if stored in self._active:
+            return EarlierTask("running" if stored.stage == RUNNING else "planned", task.listed_as, task.folder)
+        if self._is_merged(stored):
+            return EarlierTask("merged", task.listed_as)
+        is_there = self._latest_in[task.folder] is stored and os.path.isdir(task.folder)
+        return EarlierTask("started", task.listed_as, task.folder) if is_there else None
+
+    def _is_merged(self, stored: StoredTask) -> bool:
+        task, common = stored.task, git.find_common_git_folder(stored.task.project)
+        for merge in records.read_merge_records(self._home, common):
+            is_its = os.path.realpath(merge.folder) == task.folder and (parse_timestamp(merge.at) or 0) >= int(
+                task.planned_at
+            )
+            if is_its and records.is_merge_in_target_branch(common, merge):
+                return True
+        with suppress(UnreadableError):  # git has pruned the commit, or the base is gone
+            if stored.commit:  # it may have been merged in a shell, or on the server
+                return landed.compare_commit_with_target_branch(GitReader(common), task.base, stored.commit).is_merged
+        return False

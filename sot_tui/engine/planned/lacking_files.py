@@ -1,0 +1,66 @@
+"""Finds the files that tasks refer to but their worktrees would lack. It runs git, so call it in a thread."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import TYPE_CHECKING
+
+from sot_tui.base.text import sanitize_line
+from sot_tui.fleet.planned.values import FILES, SETUP, PlanWarning
+from sot_tui.work import git, ignored_files
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from sot_tui.agents.prompting.attachments import AttachmentStore
+    from sot_tui.fleet.planned.values import PlannedTask
+
+_PATH = re.compile(r"[\w./~-]+")
+_REQUIREMENT = re.compile(r"Requirements:? \d")
+"""Kiro cites by number from the `requirements.md` beside its list."""
+
+
+class LackingFiles:
+    """`top` is the checkout in which the user plans, and `list_path` the list's own file."""
+
+    def __init__(self, top: str, list_path: str, tasks: Sequence[PlannedTask]) -> None:
+        self._top, first = top, tasks[0]
+        folders = {os.path.dirname(os.path.join(top, list_path)), top, first.root.replace(first.project, top, 1)}
+        self._by_task = {task.id: self._find_references(task.text, folders) - {list_path} for task in tasks}
+        names = sorted(set[str]().union(*self._by_task.values())) if first.has_worktree else []
+
+        def list_names(*command: str) -> set[str]:
+            return set(git.read_nul_separated_output(top, *command, "-z", "--", *names)) if names else set()
+
+        others = ("ls-files", "--others")
+        self._uncommitted = list_names(*others, "--exclude-standard")
+        self._ignored = list_names(*others) - self._uncommitted
+        if self._ignored and (patterns := ignored_files.list_copy_patterns(first.project)):
+            self._ignored &= list_names(*others, *(f"--exclude={pattern}" for pattern in patterns))
+        self._uncommitted |= list_names("diff", "--name-only", "--no-renames", "--diff-filter=A", first.base)
+
+    def _find_references(self, text: str, folders: set[str]) -> set[str]:
+        names = {word.rstrip(".") for word in _PATH.findall(text) if {".", "/"} & set(word[:-1])}
+        names.update(["requirements.md", "design.md"] if _REQUIREMENT.search(text) else [])
+        paths = {os.path.normpath(f"{folder}/{name}") for name in names for folder in folders}
+        return {
+            os.path.relpath(path, self._top)
+            for path in paths
+            if path.startswith(f"{self._top}/") and os.path.isfile(path)
+        }
+
+    def list_warnings(self, *, are_attached: bool) -> Iterator[PlanWarning]:
+        for topic, why, names in ((FILES, "not committed", self._uncommitted), (SETUP, "ignored", self._ignored)):
+            if names and not (are_attached and topic == FILES):
+                listed = sanitize_line(", ".join(sorted(names)), 200)
+                yield PlanWarning(topic, f"The worktrees will lack what the tasks refer to: {listed} ({why})")
+
+    def attach(self, task: PlannedTask, store: AttachmentStore) -> PlannedTask:
+        """Give a task copies of the files that it refers to and that are not committed."""
+        names = sorted(self._by_task[task.id] & self._uncommitted)
+        notes = (
+            f"\n\nYour worktree lacks {name}. A copy: {store.add_file(f'{self._top}/{name}').tag}" for name in names
+        )
+        store.require_copies(text := task.text + "".join(notes))
+        return task._replace(text=text)
