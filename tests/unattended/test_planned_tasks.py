@@ -234,3 +234,9 @@ def test_task_that_begins_with_a_slash_is_text_unless_it_is_confirmed(night, mac
     assert night.plan_list("- /clear the basket", "--show", "1", "--commands") == "/clear the basket\n"
     machine.run_engine_command("change_task", id=night.plan("a", "a", "at", at=time.time() + 3600), text="/exit it")
     assert [task["task"] for task in machine.list_json()["planned"]] == ["`/exit` it"]
+
+
+def test_chain_goes_on_after_each_turn_in_a_project_with_no_check(night):
+    git(night.project, "config", "--unset", "sot-tui.check")
+    night.plan_list("- echo work >one\n- cp one two\n", "--run", "in-order")
+    until((night.tree("cp-one-two") / "two").exists, night.states)

@@ -58,6 +58,8 @@ class WorkCheck(NamedTuple):
     """The most that the agent has reported for its conversation, in dollars."""
     conflicts: tuple[str, ...] | None = None
     """The first few files in which the work conflicts with its base; None if that is not known."""
+    project_has_none: bool = False
+    """It was not run because the project has no check."""
 
     @property
     def needs_a_look(self) -> bool:

@@ -55,7 +55,7 @@ class CheckRecord(NamedTuple):
         return self._replace(check=check._replace(attempt=old.attempt + old.will_retry))
 
     def with_result(self, report: CheckReport) -> CheckRecord:
-        names = ("state", "summary", "branch", "base", "commit", "changed_tests", "conflicts")
+        names = ("state", "summary", "branch", "base", "commit", "changed_tests", "conflicts", "project_has_none")
         found = {name: getattr(report.check, name) for name in names}
         return self._replace(check=self.check._replace(**found), details=report.details)
 

@@ -103,6 +103,7 @@ class TurnCheck:
     def _check_plan(self, plan: MergePlan) -> CheckReport:
         top, tree, base = plan.source.path, plan.result.tree, plan.commits.start
         if not plan.settings.check:
+            self._check = self._check._replace(project_has_none=True)
             raise RefusedError(f"The project has no check; {HOW_TO_ANSWER}")
         if name := inputs.find_unapproved_command(plan.common, plan.settings):
             raise RefusedError(f"The project's {name} command is not approved; {HOW_TO_ANSWER}")
