@@ -59,6 +59,7 @@ def outline(text, **choices):
         "* a\r\t+ b\r* c",
         "# Tonight\n\n1. a\n   1) b\n\n---\n## Shop\n2. c\n-\n",
         "1. a\n  - b\n2. c",
+        "- a\n\x1b[32m  - b\x1b[0m\n- c",
         "Tonight:\n  - [ ] a\n      - [x] old\n          - [ ] b\n  - [X] done\n    - [ ] c",
         " 9. a\n    - b\n10. c",
         "•\ta\n\xa0\xa0◦\xa0b\n– c",

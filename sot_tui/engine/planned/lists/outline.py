@@ -96,6 +96,7 @@ def join_lines(lines: Mapping[int, str], margin: int = 0) -> str:
 def split_lines(text: str) -> list[str]:
     """Return the lines, indented with spaces. A code fence around them all, as a chat adds it, is removed."""
     text = re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff"))
+    text = re.sub(r"\x1b\[[\d;]*m", "", text)  # colours, in a list that a command printed
     if fenced := re.fullmatch(r"(?s)(\s*)(`{3,})(?:md|markdown)?(\n.*\n)\2\s*", text):
         text = fenced[1] + fenced[3]
     text = re.sub(r"(?m)^[^\S\n]+", lambda space: " " * len(space[0].expandtabs(4)), text)
