@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from sot_tui.agents import conversations
+from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import launch
@@ -40,6 +40,7 @@ def test_function_with_a_wrapper_runs_in_the_shell(user):
     user.write_program("tools/node_modules/.bin/claude", (user.home / "bin/claude").read_text())
     (user.home / "bin/claude").unlink()
     user.environ["PATH"] += f":{user.home}/tools/node_modules/.bin"
+    assert launch.find_installed_program(catalog.DEFAULT, user.ask().variables.environ)  # as a plan looks for it
     arguments, environ = user.start(arguments=("--name", "it's $HOME \\"))
     assert (environ["JAILED"], environ["CLAUDE_CONFIG_DIR"]) == ("yes", f"{user.home}/team")
     assert arguments.startswith("--name it's $HOME \\")

@@ -46,13 +46,14 @@ def plan_start(
     environ = {name: value for name, value in shell.call.environ.items() if launch.is_inherited_variable(name)}
     environ |= {name: expand_home(value, environ) for name, value in table.environment}
     environ = launch.choose_account(table, environ, own_row.account if own_row else "")
-    arguments = start_defaults.read_start_defaults(home, environ, task.folder).arguments.get(table.key, ())
-    if is_same and author and (session := author.session):
-        arguments = tuple(processes.read_arguments_or_process_name(session.pid)[1:]) if session.pid else arguments
-        if session.account or table.accounts:
-            conversations.set_config_folder_variable(table, environ, session.account or table.default_folder(environ))
+    session = author.session if author and is_same else None
+    if session and (session.account or table.accounts):
+        conversations.set_config_folder_variable(table, environ, session.account or table.default_folder(environ))
     defined = table.start if not any("{" in word for word in table.start) else ()  # those are for a terminal
-    arguments = (*defined, *shell.call.arguments, *(own_row.arguments if own_row else arguments))
+    remembered = start_defaults.read_start_defaults(home, environ, task.folder).arguments.get(table.key, ())
+    arguments = (*defined, *shell.call.arguments, *(own_row.arguments if own_row else remembered))
+    if session and session.pid and not own_row:  # the user typed it, so it has been through their alias
+        arguments = tuple(processes.read_arguments_or_process_name(session.pid)[1:]) or arguments
     named = table._replace(program=shell.call.program or (own_row and own_row.program) or table.program)
     program = launch.find_installed_program(named, environ) or launch.find_installed_program(table, sender_env)
     return task._replace(program=program, arguments=arguments, cwd=cwd), environ

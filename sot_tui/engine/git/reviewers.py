@@ -87,7 +87,7 @@ class ReviewerService:
                 worktree=await self._in_thread(lambda: store.read_worktree_id() or ""),
             )
             await self._save(folder, review)
-            self._environments[folder] = environ if caller_pid else {}  # the author's is then better than ours
+            self._environments[folder] = environ if caller_pid or not after_check else {}  # else the author's is used
         return review
 
     async def cancel(self, folder: str) -> bool:

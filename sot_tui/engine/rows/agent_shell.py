@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -63,6 +64,7 @@ def read_agent_shell(
     found = (
         copy.read_shell(environ, folder, name) if copy else variables.read_shell_variables(environ, folder, top, name)
     )
+    _keep_agents_on_path(found.environ, environ.get("PATH", ""))
     notes = [*found.notes, *versions.list_unmet_wishes(found.environ, folder, top)]
     call = agent_call.AgentCall(found.environ)
     try:
@@ -74,3 +76,12 @@ def read_agent_shell(
         call = call._replace(environ=found.environ | account)
     failure = "".join(found.notes) if UserShell(found.environ).is_supported else ""
     return AgentShell(found._replace(notes=tuple(notes)), call, failure, environ.get("PATH", ""))
+
+
+def _keep_agents_on_path(environ: dict[str, str], caller_path: str) -> None:
+    """An agent that npm has put into some folder's `node_modules` is no other project's tool."""
+    for table in catalog.BUILT_IN.values():
+        if not shutil.which(table.program, path=environ.get("PATH", "")) and (
+            found := shutil.which(table.program, path=caller_path)
+        ):
+            environ["PATH"] = f"{environ.get('PATH', os.defpath)}:{os.path.dirname(found)}"

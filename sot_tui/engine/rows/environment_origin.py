@@ -36,7 +36,7 @@ _SET_BY_AGENTS = user_check.AGENT_VARIABLES - {processes.ROW_VARIABLE}
 
 def resolve_agent_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment for an agent requested by process `caller_pid`, or by the engine itself if that is 0."""
-    resolved = _read_caller_environment(engine_env, caller_pid) or dict(engine_env)
+    resolved = _read_caller_environment(engine_env, caller_pid) or _mark_own_environment(engine_env)
     if _runs_under_service_manager(resolved) or is_non_login_ssh_session(resolved):
         resolved = _read_login_environment(resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
@@ -98,6 +98,12 @@ def _read_caller_environment(engine_env: Mapping[str, str], caller_pid: int) -> 
         (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _has_same_home_folder(env, engine_env)),
         resolved,
     )
+
+
+def _mark_own_environment(engine_env: Mapping[str, str]) -> dict[str, str]:
+    """A dashboard that hosts the engine was typed at a prompt too."""
+    is_own = _has_same_home_folder(processes.read_environment(os.getpid()) or {}, engine_env)
+    return {**engine_env, **(variables.identify_parent_shell(os.getpid(), engine_env) if is_own else {})}
 
 
 def _has_same_home_folder(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:

@@ -181,8 +181,6 @@ def plan_launch(
     extra = arguments.select_arguments_for_restart(table, row.arguments) if resumes or row.past else row.arguments
     added = _select_arguments_of_alias(table, shell.call.arguments, extra, is_first=not (resumes or row.past))
     script = _choose_shell_script(table, shell, agent_env, row.account)
-    if script and (found := find_installed_program(table, environ)):  # the function looks for it by name
-        agent_env["PATH"] += f":{os.path.dirname(found)}"
     extra = extra if script else (*added, *extra)
     selector = _build_conversation_arguments(table, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks)
     conversation = old_conversation or (

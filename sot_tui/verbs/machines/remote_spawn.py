@@ -61,6 +61,8 @@ def spawn_on_machine(
             )
     except SotError as error:
         return TerminalCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
+    warnings = started.get("warnings")
+    notes += tuple(f"warning: {sanitize_line(str(text))}" for text in warnings) if isinstance(warnings, list) else ()
     row = sanitize_line(get_str(started, "row"))
     return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (terminal {row}).", notes)
 

@@ -44,7 +44,7 @@ class _Dialect(NamedTuple):
     remove_alias: str = "unalias"
 
 
-_NO_JOBS_OR_HISTORY = "set +m; HISTFILE=/dev/null/none"
+_NO_JOBS_OR_HISTORY = "set +meu; HISTFILE=/dev/null/none"
 _DIALECTS = {
     "bash": _Dialect(
         (".bashrc", ".bash_aliases", ".bash_profile"),
