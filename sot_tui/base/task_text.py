@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
 """How a text names an attached file: kind, name and digest."""
+CONTEXT_START = "\n\n---\nThis task is from "
+"""What follows it in a listed task's prompt is the list's context."""
 
 _SUBJECT_CHARS, _LONG_SUBJECT_CHARS = 72, 120
 _AFTERTHOUGHT = re.compile(r"[:;] | [-–—] | \(|,? (?:so that|because|instead of) |, (?:so|which|e\.g\.|for example) ")

@@ -9,6 +9,7 @@ from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.excerpt import read_excerpt
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.task_text import CONTEXT_START
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -42,4 +43,4 @@ def read_task(home: CommHome, environ: Mapping[str, str], agent: AgentView) -> s
         kind, path, conversation = find_transcript(home, environ, agent)
         prompt = path and read_excerpt(logs.open_transcript(kind, path, conversation), (), _MAX_CHARS).first_prompt
     # After a hand-over or `/clear`, the conversation begins with something else.
-    return prompt if prompt.strip().startswith(first_line[:40]) and prompt else first_line
+    return prompt.partition(CONTEXT_START)[0] if prompt.strip().startswith(first_line[:40]) and prompt else first_line

@@ -153,7 +153,10 @@ def _add_new_blocks(old: list[_Block], target: list[_Block], branch: list[_Block
                 )
         entry = block._replace(section=section)
         if not block.is_heading and not from_target[entry.key]:
-            merged.insert(_place_entry(merged, section, branch[index - 1] if index else None, from_target), entry)
+            above = branch[index - 1] if index else None
+            # The branch's own entries stay together.
+            to_pass = from_target if above and above.key in _count(old) else Counter()
+            merged.insert(_place_entry(merged, section, above, to_pass), entry)
     return merged
 
 

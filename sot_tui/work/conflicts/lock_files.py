@@ -4,28 +4,33 @@ from __future__ import annotations
 
 import re
 
-_PACKAGE = "\n[[package]]\n"
+_FORMATS = (
+    ("\n[[package]]\n", "\n[[package]]\n", r"(?m)^(?:name|version|source) = .*"),
+    ("\n__metadata:\n", "\n\n", "^.*"),
+)
+"""For TOML and for Yarn 2: what marks the format, what precedes each package, and the lines that identify one."""
 _PIN = re.compile(r"\d\.\d|sha\d+[-:]|checksum")
 
 
 def merge_package_tables(base: str, ours: str, theirs: str) -> str:
-    """Merge a TOML lock file package by package, because its tools read no conflict markers. "" for another format.
+    """Merge a lock file package by package, if its tool reads no conflict markers. "" for another format.
 
     Where both sides changed a package, as with the project's own, the target's version is left for the tool to update.
     """
-    if _PACKAGE not in ours + theirs:
+    layout = next((layout for mark, *layout in _FORMATS if mark in ours + theirs), None)
+    if layout is None:
         return ""
-    (_, old, _), (head, merged, tail), (_, branch, _) = map(_split_tables, (base, ours, theirs))
+    (_, old, _), (head, merged, tail), (_, branch, _) = (_split_tables(text, *layout) for text in (base, ours, theirs))
     for key in [*old, *branch]:
         if merged.get(key) == old.get(key):
             merged[key] = branch.get(key, "")
-    return head + "".join(_PACKAGE + table for table in merged.values() if table) + tail
+    return head + "".join(layout[0] + table for table in merged.values() if table) + tail
 
 
-def _split_tables(text: str) -> tuple[str, dict[tuple[str, ...], str], str]:
+def _split_tables(text: str, separator: str, identity: str) -> tuple[str, dict[tuple[str, ...], str], str]:
     packages, metadata, tail = text.partition("\n[metadata]\n")
-    head, *tables = packages.split(_PACKAGE)
-    return head, {tuple(re.findall(r"(?m)^(?:name|version|source) = .*", t)): t for t in tables}, metadata + tail
+    head, *tables = packages.split(separator)
+    return head, {tuple(re.findall(identity, table)): table for table in tables}, metadata + tail
 
 
 def keeps_both_sides(base: str, ours: str, theirs: str, result: str) -> bool:

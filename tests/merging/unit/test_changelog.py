@@ -18,6 +18,7 @@ def keep(added="", fixed="", released=""):
 
 CASES = {
     "both at the top": (keep("- Old"), keep("- A\n- Old"), keep("- B\n- Old"), keep("- B\n- A\n- Old")),
+    "two at the top": (keep("- Old"), keep("- A\n- Old"), keep("- B\n- C\n- Old"), keep("- B\n- C\n- A\n- Old")),
     "both at the end": (keep("- Old"), keep("- Old\n- A"), keep("- Old\n- B"), keep("- Old\n- A\n- B")),
     "the same entry": (keep("- Old"), keep("- Old\n- A\n- C"), keep("- Old\n- A"), keep("- Old\n- A\n- C")),
     "entries share a line": (

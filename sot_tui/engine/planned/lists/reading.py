@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import UsageError
+from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.engine.planned.lists import vocabulary as words
 from sot_tui.engine.planned.lists.outline import HEADING, ITEM, TEXT, Block, join_lines
@@ -168,10 +169,10 @@ class ListReading:
         path = self._source.path
         if not (lines or headings or (path and not path.startswith("/"))):
             return ""
-        origin = f"This task is from {path or 'a list'}{headings and f', under “{headings}”'}. Do only this task."
+        origin = f"{CONTEXT_START}{path or 'a list'}{headings and f', under “{headings}”'}. Do only this task."
         # If each agent ticked its task, they would all conflict.
         rule = " Leave that file unchanged, even where it says otherwise." * bool(path)
-        return f"\n\n---\n{origin}{rule}" + f" The list also says:\n\n{join_lines(lines)}" * bool(lines)
+        return f"{origin}{rule}" + f" The list also says:\n\n{join_lines(lines)}" * bool(lines)
 
     # -- for the plan --------------------------------------------------------------------------------------------------
 
