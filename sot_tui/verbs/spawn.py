@@ -41,9 +41,9 @@ An agent that has ended in FOLDER is replaced. The task is your first prompt; fr
 --attach adds an image or another file to the task, as in `sot-tui prompt`.
 Your ARGS are remembered for this project and agent, and used when you give none. A bare -- clears them.
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
-The second form plans tasks, each in a new worktree (docs/guide/unattended.md). WHEN is now, in turn, after @NAME,
-after @NAME is merged, at 02:00, or when the limit resets. A list is shown first, and a terminal asks unless --yes.
-docs/reference/input.md has its options.
+The second form plans tasks, each in a new worktree (docs/guide/unattended.md). That page explains WHEN.
+A list is shown first, and a terminal asks unless --yes.
+Its options: docs/reference/input.md.
 """
 _PLANNING = ("--tasks", "--when", "--tries", "--review", "--dry-run", "--commands")
 _READING = ("--run", "--nested", "--skip", "--keep", "--show")
