@@ -25,7 +25,7 @@ import time
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
@@ -34,7 +34,13 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import frames, inbox, registry, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.client import ConfirmedMergeRequest, MessageKind, UserConfirmedMergePlan, UserMergeOptions
+from sot_tui.engine.client import (
+    ConfirmedMergeRequest,
+    MessageKind,
+    ReadConversationPage,
+    UserConfirmedMergePlan,
+    UserMergeOptions,
+)
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
@@ -46,9 +52,9 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import FAILING, PROMPT
+from tests.support.screens.night import TASKS, Night
 from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.scenes import Scene
-from tests.unattended.morning_scene import build_morning_scene
 from tools.demo_records import TranscriptWriter
 
 if TYPE_CHECKING:
@@ -57,8 +63,10 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
     from textual.widget import Widget
 
-    from sot_tui.engine.client import TerminalUnavailable, TerminalViewer
+    from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
     from sot_tui.fleet.values import Fleet
+
+T = TypeVar("T")
 
 PICTURES_FOLDER = Path(__file__).parents[1] / "docs" / "pictures"
 HOST = "box"
@@ -266,6 +274,11 @@ class SampleDataEngine(Engine):
             return simulated._replace(revision=super().fleet.revision)
         return super().fleet._replace(rows=simulated.rows, sessions=simulated.sessions)
 
+    async def run_command(self, command: Command[T], *args: Any, **options: Any) -> T:
+        if isinstance(command, ReadConversationPage):
+            return cast("T", await self._scene.run_command(command))
+        return await super().run_command(command, *args, **options)
+
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         viewer: TerminalViewer | TerminalUnavailable = self._scene.viewers[row]
         return viewer
@@ -411,13 +424,13 @@ async def show_merge_queue(driver: DashboardDriver) -> None:
 def prepare_morning(sample_data: SampleData) -> None:
     os.environ["TZ"] = "XXX-11:19"  # where the frozen clock reads 07:45
     time.tzset()
-    sample_data.scene = build_morning_scene()
+    sample_data.scene = Night(TASKS[:6] + TASKS[12:16] + TASKS[18:])
 
 
 async def show_morning(driver: DashboardDriver) -> None:
-    await driver.wait_until(
-        lambda: "While you were away" in driver.text and "1 2 3 answer" in driver.text, "the summary"
-    )
+    await driver.wait_until(lambda: "While you were away" in driver.text, "the summary")
+    await driver.select_agent(make_terminal_agent_id("shop-wt-let-coupons"))
+    await driver.wait_until(lambda: "Coupons now expire" in driver.text, "the result")
 
 
 PREPARATIONS = {
@@ -426,7 +439,7 @@ PREPARATIONS = {
 }
 PICTURE_RECIPES = {
     "merge-queue": (show_merge_queue, SIZE, "sot-dark"),
-    "morning": (show_morning, (140, 26), "sot-dark"),
+    "morning": (show_morning, (130, 28), "sot-dark"),
     "nav": (show_agent_list, SIZE, "sot-dark"),
     "nav-light": (show_agent_list, SIZE, "sot-light"),
     "mail": (show_inbox, SIZE, "sot-dark"),

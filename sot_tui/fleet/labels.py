@@ -16,6 +16,7 @@ from itertools import chain
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -47,7 +48,7 @@ class AgentLabel(NamedTuple):
 
     name: str
     title: str = ""
-    """The name that the user gave the agent, or else its conversation's title."""
+    """What it works on; empty until it has a task, or the user names it."""
     agent: str = ""
     """The agent's kind, such as `codex`; empty if unknown or not an agent."""
     place: str = ""
@@ -71,11 +72,22 @@ class AgentLabel(NamedTuple):
             filter(None, (self.kind, self.place and f"in {self.place}", self.machine and f"on {self.machine}"))
         )
 
-    @property
-    def short_kind_and_location(self) -> str:
-        """The agent's kind and location, shortened for a narrow list: "Codex tmux"."""
-        place = self.place.removeprefix("the ").removeprefix("a ").partition(" ")[0]
-        return " ".join(filter(None, (self.kind, place, self.machine and f"on {self.machine}")))
+
+class Project(NamedTuple):
+    """A project on one machine. Its worktrees belong to it."""
+
+    name: str
+    machine: str
+    folder: str
+
+
+def find_project(agent: AgentView, name: str, machine: str) -> Project:
+    """Return an agent's project. One without a folder is a project of its own, called `name`."""
+    root = agent.planned.project if agent.planned else agent.row.root if agent.row else agent.root
+    folder = split_worktree_path(root)[1] or root
+    parent, own = os.path.split(folder)
+    project = own.partition("-wt-")[0]
+    return Project(project or name, machine, os.path.join(parent, project))
 
 
 def build_agent_label(fleet: Fleet, agent: AgentView, marks: UserMarks | None = None) -> AgentLabel:
@@ -98,11 +110,20 @@ def build_agent_label_from_unique_name(agent: AgentView, name: str, title_from_u
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
         name,
-        title_from_user or (row.title if row else "") or (session.title if session else ""),
+        title_from_user or _find_title(agent),
         kind,
         session.place if session and not row else "",
         "" if agent.is_local else _short_host_name(agent),
     )
+
+
+def _find_title(agent: AgentView) -> str:
+    """Return the user's title for an agent's task, else that of its conversation, else the start of its task."""
+    row, session = agent.row, agent.session
+    title, task = session.title if session else "", row.task if row else ""
+    is_cut_task = title.endswith("…") and task.startswith(title[:-1])
+    has_no_conversation = not (title or (session and session.transcript))
+    return (row.title if row else "") or (task if is_cut_task or has_no_conversation else title)
 
 
 def get_user_marks(fleet: Fleet, agent: AgentView, marks: UserMarks, machine: str = "") -> AgentAnnotations:

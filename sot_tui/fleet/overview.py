@@ -1,11 +1,12 @@
 """Builds the overview: the sorted agent list, with each entry's label, state and section. No I/O.
 
-Agents that need the user come first: questions, then failures, then finished work, each oldest first. The rest is
+Agents that need the user come first: questions and failures, oldest first, then finished work. That and the rest are
 sorted by project, so that entries do not move when their summary or age changes.
 """
 
 from __future__ import annotations
 
+import os
 from enum import IntEnum
 from operator import attrgetter
 
@@ -16,13 +17,16 @@ from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
+from sot_tui.fleet.status.unmerged import find_unmerged_work
+from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
+    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.labels import AgentLabel
+    from sot_tui.fleet.labels import AgentLabel, Project
     from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
     from sot_tui.fleet.values import Fleet
 
@@ -61,18 +65,21 @@ _URGENCY = {
     AttentionReason.MAIL: 4,
 }
 _BUSY = (State.WORKING, State.WAITING)
+_AT_REST = (State.DONE, State.IDLE, State.ENDED)
+_CAPTION_CHARS = 48
 
 
 class AgentListSection(IntEnum):
-    """A section of the agent list: agents that need the user, working ones, planned tasks, or inactive agents.
+    """A section of the agent list: needs, work that was seen but not merged, working, planned or inactive agents.
 
     The `is:` filter accepts both a section's label and its member name.
     """
 
     NEEDS = 0
-    WORKING = 1
-    PLANNED = 2
-    QUIET = 3
+    UNMERGED = 1
+    WORKING = 2
+    PLANNED = 3
+    QUIET = 4
 
     @property
     def label(self) -> str:
@@ -80,6 +87,7 @@ class AgentListSection(IntEnum):
         return "inactive" if self is AgentListSection.QUIET else self.name.lower()
 
 
+_NO_PROJECT = labels.Project("", "", "")
 SortKey = tuple[AgentListSection, int, float, str, str]
 
 
@@ -96,7 +104,14 @@ class AgentListEntry(NamedTuple):
     identity: str = ""
     """The agent's id among those of all machines: `ID` on this one, `@machine/ID` on another."""
     is_starting: bool = False
-    """The agent was just started and has not reported a status yet."""
+    """The agent was just started and has not begun its task yet."""
+    project: Project = _NO_PROJECT
+    follows: str = ""
+    """The folder of the task that this one builds on, or waits for."""
+    has_result: bool = False
+    """It is a finished task: at rest, with work that is checked or not merged yet."""
+    check: WorkCheck | None = None
+    """The check of its last turn."""
 
     @property
     def state_label(self) -> str:
@@ -111,13 +126,44 @@ class AgentListEntry(NamedTuple):
         return self.label.name
 
     @property
-    def repository_key(self) -> tuple[str, str, str]:
-        """A key for the agent's repository: its machine and project name. All worktrees of a repository share it."""
-        return self.machine, self.label.machine, self.sort_key[3].partition("\0")[0]
+    def folder(self) -> str:
+        return self.agent.planned.folder if self.agent.planned else self.agent.work_folder
 
-    def is_worktree_or_shell_of(self, parent: AgentListEntry) -> bool:
-        """Return whether this entry is a worktree agent or a shell in the same project as the agent `parent`."""
-        return self.repository_key == parent.repository_key and self.name.startswith(f"{parent.name}/")
+    @property
+    def short_name(self) -> str:
+        """Its name without its project and machine, such as `search` for `shop/search@atlas`."""
+        name = self.name.removesuffix(f"@{self.project.machine}")
+        return name.rpartition(f"{self.project.name}/")[2].removeprefix(f"{self.project.name}~")
+
+    @property
+    def is_named_after_project(self) -> bool:
+        """Whether it has only its project's name, and a program by which it can be called instead."""
+        name = os.path.basename(self.name.partition("@")[0].partition("~")[0])
+        return name == self.project.name and bool(self.label.agent or self.agent.row)
+
+    @property
+    def title(self) -> str:
+        """What its line is called within its project."""
+        if self.label.title or not self.is_named_after_project:
+            return self.label.title or self.short_name
+        return self.label.kind or labels.spell_agent_kind(get_terminal_program_name(self.agent.row))
+
+    @property
+    def caption(self) -> str:
+        """How a dialog or a message refers to it: `“Rate limiter”`, `Codex in shop` or `shop/search`."""
+        machine = f" on {self.project.machine}" * bool(self.project.machine)
+        if self.label.title:
+            return quote_title(self.label.title) + machine
+        name = self.name.removesuffix(f"@{self.project.machine}")
+        return f"{self.title} in {name}{machine}" if self.is_named_after_project else self.name
+
+
+def quote_title(title: str) -> str:
+    """Return a title for use in a sentence. A long one keeps its end too, because tasks often begin alike."""
+    if len(title) > _CAPTION_CHARS + 2:
+        head, tail = title[: _CAPTION_CHARS // 2 + 1], title[-_CAPTION_CHARS // 2 - 1 :]
+        title = f"{head.rpartition(' ')[0] or head}…{tail.partition(' ')[2] or tail}"
+    return f"“{title}”"
 
 
 class AgentListSnapshot(NamedTuple):
@@ -154,23 +200,45 @@ def build_agent_list_entry(
     if mark.unseen and why is None and state not in _BUSY and not is_snoozed(agent):
         state, why = State.DONE, AttentionReason.DONE
     label = labels.build_agent_label_from_unique_name(agent, f"{name}@{machine}" if machine else name, mark.name)
-    is_starting = state is State.SILENT and agent.status(now).is_starting
+    is_starting = _is_starting(agent, state, now)
+    project, check = labels.find_project(agent, name, machine or label.machine), get_current_check(agent, now)
+    stacked_on = find_unmerged_work(fleet).get(agent.work_folder) if fleet.git and agent.is_local else None
+    is_at_rest = state in _AT_REST and why not in STOPPED_REASONS and not (is_starting or agent.planned)
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # id can change when a session gets an address.
-    project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
-    if why is AttentionReason.DONE and (check := get_current_check(agent, now)):
-        has_failed = check.state in {CheckState.FAILED, CheckState.BASE_FAILS}
-        urgency = _URGENCY[AttentionReason.ERROR if has_failed else why]
-        sort_key = (AgentListSection.NEEDS, urgency, check.merge_order, project, identity)
+    group = f"{project.name.casefold()}\0{project.machine}\0{project.folder}\0"
+    place = group + labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
+    if why is AttentionReason.DONE and check and check.state in {CheckState.FAILED, CheckState.BASE_FAILS}:
+        sort_key = (AgentListSection.NEEDS, _URGENCY[AttentionReason.ERROR], check.merge_order, place, identity)
+    elif why is AttentionReason.DONE or (why is None and is_at_rest and stacked_on is not None):
+        at = check.merge_order if check else (need and need.since) or 0.0
+        section = AgentListSection.NEEDS if why else AgentListSection.UNMERGED
+        sort_key = (section, _URGENCY[AttentionReason.DONE], 0.0, f"{group}{at:020.3f}{place}", identity)
     elif why is not None:
-        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, identity)
+        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, place, identity)
     elif agent.planned:
-        sort_key = (AgentListSection.PLANNED, agent.planned.position, 0.0, project, identity)
+        sort_key = (AgentListSection.PLANNED, agent.planned.position, 0.0, place, identity)
     else:
         rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
-        is_busy = state in _BUSY or (is_starting and agent.queue.due_prompts)
-        sort_key = (AgentListSection.WORKING if is_busy else AgentListSection.QUIET, rank, 0.0, project, identity)
-    return AgentListEntry(agent, label, state, why, mark, sort_key, machine, identity, is_starting)
+        is_busy = state in _BUSY or (is_starting and (agent.queue.due_prompts or (agent.row and agent.row.task)))
+        sort_key = (AgentListSection.WORKING if is_busy else AgentListSection.QUIET, rank, 0.0, place, identity)
+    follows = agent.planned.when.folder if agent.planned else stacked_on or ""
+    has_result = is_at_rest and (check is not None or stacked_on is not None)
+    return AgentListEntry(
+        agent, label, state, why, mark, sort_key, machine, identity, is_starting, project, follows, has_result, check
+    )
+
+
+def _is_starting(agent: AgentView, state: State, now: float) -> bool:
+    """Return whether a new agent has no status yet, or is idle only because its task has not reached it."""
+    row, session, queue = agent.row, agent.session, agent.queue
+    if state is not State.IDLE or not (row and row.task):
+        return state is State.SILENT and agent.status(now).is_starting
+    has_had_turn = session and (session.turn_started or session.answer)
+    is_task_on_its_way = (queue.due_prompts and not queue.paused) or (
+        not queue.prompts and agent.status(now).is_starting
+    )
+    return bool(is_task_on_its_way) and not has_had_turn
 
 
 def sort_entries_into_agent_list(entries: Iterable[AgentListEntry]) -> AgentListSnapshot:

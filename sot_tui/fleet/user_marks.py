@@ -31,6 +31,8 @@ class AgentAnnotations(NamedTuple):
     pinned: bool = False
     unseen: bool = False
     """The user has marked the agent's finished work as unseen again."""
+    accepted: str = ""
+    """The version of its work that the user has accepted."""
 
 
 class UserMarks(NamedTuple):
@@ -49,6 +51,7 @@ class UserMarks(NamedTuple):
             self.get_saved_preference("note", key),
             fields.get("pinned") is True,
             fields.get("unseen") is True,
+            self.get_saved_preference("accepted", key),
         )
 
     def get_saved_preference(self, name: str, key: str = SCREEN) -> str:

@@ -10,7 +10,7 @@ EVERYDAY_ACTIONS = {
     "reply": "Give it a prompt.",
     "interrupt": "Stop its turn.",
     "feedback": "Read its check's output, or pull request feedback.",
-    "changes": "Read its changes, and comment on them.",
+    "changes": "Read its changes: comment, or accept and go on.",
     "review": "Have another agent review them.",
     "merge": "Merge its work, or open a pull request.",
     "mark_seen": "Mark its finished work as seen.",

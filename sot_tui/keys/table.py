@@ -53,7 +53,10 @@ def _list_text_box_actions(where: KeyContext, *names: str) -> list[UserAction]:
         "suggestion_down": (("down",), "Select the suggestion below, or recall a later prompt."),
         "paste_image": (("ctrl+v",), "Attach the image on the clipboard."),
     }
-    return [UserAction(where, name, shared[name][0], "", shared[name][1], gives_way=True) for name in names]
+    return [
+        UserAction(where, name, shared[name][0], "new line" * (name == "new_line"), shared[name][1], gives_way=True)
+        for name in names
+    ]
 
 
 _ACTIONS = (
@@ -107,7 +110,7 @@ _ACTIONS = (
         "account",
         ("U",),
         "hand over",
-        "Hand its work to another account, agent or conversation. Asks first.",
+        "Hand its work to another account, agent or conversation.",
         writes=True,
     ),
     UserAction(
@@ -126,7 +129,7 @@ _ACTIONS = (
         writes=True,
     ),
     UserAction(KeyContext.AGENTS, "next_waiting", ("space",), "who needs you", "Go to the next agent who needs you."),
-    UserAction(KeyContext.AGENTS, "changes", ("f",), "changes", "Show what this agent has changed, and comment on it."),
+    UserAction(KeyContext.AGENTS, "changes", ("f",), "changes", "Read its changes, and then each finished task's."),
     UserAction(
         KeyContext.AGENTS,
         "merge",
@@ -280,6 +283,16 @@ _ACTIONS = (
     UserAction(KeyContext.WALL, "back", ("escape", "w"), "back", "Go back to the list."),
     UserAction(
         KeyContext.CHANGES,
+        "accept_task",
+        ("a",),
+        "accept",
+        "Mark this task for merging, and open the next.",
+        writes=True,
+        gives_way=True,
+    ),
+    UserAction(KeyContext.CHANGES, "next_waiting", ("space",), "skip", "Open the next finished task.", gives_way=True),
+    UserAction(
+        KeyContext.CHANGES,
         "comment",
         ("c",),
         "comment",
@@ -287,10 +300,16 @@ _ACTIONS = (
         writes=True,
     ),
     UserAction(KeyContext.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
-    UserAction(KeyContext.CHANGES, "next_view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
     UserAction(
-        KeyContext.CHANGES, "merge", ("M",), "merge", "Merge this work. Shows what will happen first.", writes=True
+        KeyContext.CHANGES,
+        "merge",
+        ("M",),
+        "merge",
+        "Merge the accepted tasks, or else this one. Shows the plan first.",
+        writes=True,
     ),
+    UserAction(KeyContext.CHANGES, "switch_view", ("t",), "answer", "Show the whole task and answer.", gives_way=True),
+    UserAction(KeyContext.CHANGES, "next_view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
     UserAction(
         KeyContext.CHANGES,
         "mark",
@@ -310,7 +329,14 @@ _ACTIONS = (
     UserAction(
         KeyContext.CHANGES, "fold", ("enter",), "fold", "Show folded lines, fold or unfold a file, or keep a finding."
     ),
-    UserAction(KeyContext.CHANGES, "delete", ("delete", "D"), "delete", "Delete the comment. Asks first.", writes=True),
+    UserAction(
+        KeyContext.CHANGES,
+        "delete",
+        ("delete", "D"),
+        "delete",
+        "Delete the comment. Asks first if it is unsent.",
+        writes=True,
+    ),
     UserAction(
         KeyContext.CHANGES,
         "next_change",
@@ -332,8 +358,8 @@ _ACTIONS = (
         KeyContext.CHANGES, "back", ("escape",), "back", "End the search or range, or else go back. Comments are kept."
     ),
     UserAction(KeyContext.COMMENT, "accept", ("enter",), "add comment", "Add the comment, ready to send."),
-    UserAction(KeyContext.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
-    UserAction(KeyContext.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),
+    UserAction(KeyContext.COMMENT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
+    UserAction(KeyContext.COMMENT, "send", ("ctrl+s",), "send", "Add the comment, and send all that are ready."),
     UserAction(KeyContext.COMMENT, "back", ("escape",), "close", "Stop writing. A draft is kept, but not sent."),
     *_list_text_box_actions(KeyContext.COMMENT, *_SUGGESTING, "open_editor"),
     UserAction(
@@ -405,7 +431,7 @@ _ACTIONS = (
     UserAction(KeyContext.QUESTION, "down", ("down", "j"), "", "One line down."),
     UserAction(KeyContext.QUESTION, "up", ("up", "k"), "", "One line up."),
     UserAction(KeyContext.QUESTION, "back", ("escape",), "back", "Go back without answering."),
-    UserAction(KeyContext.ANSWER, "send", ("enter",), "send", "Send the answer.", writes=True),
+    UserAction(KeyContext.ANSWER, "send", ("enter", "ctrl+s"), "send", "Send the answer.", writes=True),
     UserAction(KeyContext.ANSWER, "back", ("escape",), "back", "Go back without answering; your text is kept."),
     UserAction(KeyContext.DETAILS, "back", ("escape", "I", "enter", "q"), "close", "Close the details."),
     UserAction(KeyContext.RENAME, "accept", ("enter",), "save", "Save the name and the note."),
@@ -423,7 +449,16 @@ _ACTIONS = (
     UserAction(KeyContext.MACHINES, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),
     UserAction(KeyContext.ADD_MACHINE, "back", ("escape",), "cancel", "Add nothing."),
-    UserAction(KeyContext.ACCOUNT, "accept", ("enter",), "choose", "Choose this account or agent."),
+    UserAction(
+        KeyContext.ACCOUNT, "send", ("ctrl+s",), "hand over", "Hand the work over.", writes=True, gives_way=True
+    ),
+    UserAction(
+        KeyContext.ACCOUNT,
+        "accept",
+        ("enter",),
+        "edit prompt",
+        "Edit the successor's first prompt, or move to the account.",
+    ),
     UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Close; nothing changes."),
     UserAction(
         KeyContext.HAND_OVER,
@@ -443,6 +478,7 @@ _ACTIONS = (
         gives_way=True,
     ),
     UserAction(KeyContext.HAND_OVER, "open_editor", ("ctrl+o",), "editor", _EDITOR, gives_way=True),
+    *_list_text_box_actions(KeyContext.HAND_OVER, "new_line"),
     UserAction(KeyContext.REMOTE_TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
     UserAction(KeyContext.REMOTE_TERMINAL, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),
@@ -668,6 +704,7 @@ _ACTIONS = (
     UserAction(KeyContext.PULL_REQUEST, "page_down", ("pagedown",), "", "One page down."),
     UserAction(KeyContext.PULL_REQUEST, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.PULL_REQUEST_TEXT, "confirm", ("ctrl+s",), "confirm", "Push, and open the pull request."),
+    *_list_text_box_actions(KeyContext.PULL_REQUEST_TEXT, "new_line"),
     UserAction(KeyContext.PULL_REQUEST_TEXT, "complete", ("tab",), "next field", "Go to the next field."),
     UserAction(KeyContext.PULL_REQUEST_TEXT, "back", ("escape",), "cancel", "Close without opening it."),
     UserAction(

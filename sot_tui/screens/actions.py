@@ -116,6 +116,8 @@ def format_primary_key(action: UserAction) -> str:
     first, *others = _keymap.get_keys(action) or ("",)
     if sys.platform == "darwin" and KEYS_WITHOUT_FN.get(first) in others:
         first = KEYS_WITHOUT_FN[first]
+    if (first, others) == ("enter", ["ctrl+s"]):  # Ctrl+S sends in every text box, Enter only in some
+        return f"{format_key('ctrl+s')}/{format_key(first)}"
     return "←→" if first == "left" else first and format_key(first)
 
 

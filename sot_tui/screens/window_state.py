@@ -277,7 +277,7 @@ class WindowState(_PerMachineState):
 
     def format_agent_names(self, keys: Iterable[str]) -> str:
         """Return the names of the list entries with these keys, sorted and separated by commas."""
-        return ", ".join(sorted(line.name for line in map(self.find_agent_list_entry, keys) if line))
+        return ", ".join(sorted(line.caption for line in map(self.find_agent_list_entry, keys) if line))
 
     def find_agent_list_entry(self, key: str | None) -> AgentListEntry | None:
         """Return the entry of the agent with this id, address or conversation key, or None if it is gone."""

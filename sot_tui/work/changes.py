@@ -105,6 +105,7 @@ class GitSnapshot(NamedTuple):
             totals=None if self.files is None else sum_changed_files_and_lines(files),
             largest_files=tuple(file._replace(blobs=("", "")) for file in largest),
             version=self.content_hash,
+            work=short_hash(repr((self.tree, self.omitted))),
         )
 
 

@@ -86,7 +86,7 @@ async def test_review_when_stopped_or_failed_then_the_line_says_so(comm_home, re
         await ask_for_review(opened)
         await opened.until(lambda: "review failed" in opened.line_of("shop"))
         await opened.pilot.press("f")
-        await wait_for_texts(opened, "Review failed: Codex: its answer was not")
+        await wait_for_texts(opened, "Not reviewed: Codex: its answer was not")
 
 
 def test_review_when_the_engine_is_killed_then_the_reviewer_stops_and_the_next_engine_repeats_it(

@@ -10,6 +10,7 @@ from sot_tui.base import json_values, paths
 from sot_tui.comm import cursor
 from sot_tui.engine.client import LoadReview
 from sot_tui.screens.changes import editor_command
+from sot_tui.screens.changes.review_pass import ReviewPass
 from sot_tui.screens.changes.screen import ChangesScreen
 from tests.changes.repos import CODE, commit, open_review, wait_for_texts
 from tests.support.screens.real_engine import joined_dashboard, put_entries
@@ -142,7 +143,8 @@ async def test_screen_when_the_agent_is_on_another_machine_then_it_works_and_sur
     put_entries(comm_home, shop={"root": str(repo), "state": "idle"})
     async with joined_dashboard(comm_home, (120, 40)) as opened:
         client, window = JsonClient(opened.engine), opened.app.window_state
-        screen = ChangesScreen(window.add_machine("atlas", client), "shop", "shop@atlas", str(repo))
+        line = window.add_machine("atlas", client).find_agent_list_entry("shop")
+        screen = ChangesScreen(window, line, ReviewPass(window, [], lambda _: None))
         await opened.app.push_screen(screen)
         await wait_for_texts(opened, "twenty()")
         await opened.click_list_line(screen.diff, "2")

@@ -106,7 +106,7 @@ def test_choice_in_the_projects_question_starts_the_checks_and_a_merge_offers_wh
     shop.project.save(shop.add("a", {"loose": "x\n"}), {"committed": "x\n"})
     shop.report("a")
     window = open_dashboard(80, 24)
-    window.wait_for_text("1 done")
+    window.wait_for_text("1 finished")
     window.press("=")
     window.wait_for_text("○ also after each turn")
     window.press("Up", "Right")

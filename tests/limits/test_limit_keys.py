@@ -16,7 +16,7 @@ async def test_key_when_read_only_then_it_says_so_and_asks_nothing(key):
     app = SotApp(client)
     async with app.run_test(size=(50, 20)) as pilot:
         opened = OpenDashboard(None, client, app, pilot)
-        await opened.until(lambda: "r0" in opened.screen_text())
+        await opened.until(lambda: "Limited" in opened.screen_text())
         await pilot.press(key)
         await opened.until(lambda: "Only looking" in opened.screen_text())
         assert app.screen is opened.nav
@@ -38,7 +38,7 @@ async def test_hand_over_when_cancelled_or_refused_then_the_edited_prompt_is_kep
 
         for typed, key in (("a", "escape"), ("b", "ctrl+s")):
             await opened.until(lambda: app.screen is opened.nav)
-            await press_at("r0", "U")
+            await press_at("Limited", "U")
             await press_at("a fresh conversation", "down", "enter")
             await press_at("To OpenAI", typed, key)
             await opened.until(lambda: client.drafts)

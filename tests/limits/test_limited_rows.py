@@ -117,11 +117,10 @@ def test_move_all_when_one_went_on_while_the_person_was_asked_then_it_is_not_sto
     until(lambda: terminal.text().count("Limited") >= 3, terminal.text)
     terminal.press("U")
     terminal.wait_for_text("Account work")
-    terminal.press("Enter")
-    terminal.wait_for_text("Move all 3")
+    terminal.click("for all 3 agents")
     busy.type("continue\r")
     terminal.wait_for_text("1 working")
-    terminal.click("Move all 3")
+    terminal.press("C-s")
     first.wait_for_state("working")
     last.wait_for_state("working")
     assert len(list(machine.home.glob(".claude-auth/work/projects/p/*"))) == 2

@@ -7,7 +7,6 @@ from contextlib import asynccontextmanager
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.screens.list.columns import AgentNameAndTitle
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminal_tab import build_terminal_tab_title_and_status
 from sot_tui.wire.machines import stored
@@ -21,7 +20,7 @@ async def dashboard(comm_home, *, only="", **local_agents):
     put_entries(comm_home, **local_agents)
     async with joined_dashboard(comm_home, (120, 30)) as opened:
         state = opened.app.window_state
-        connections = opened.app.nav.connections = MachineConnections(
+        connections = opened.app.nav.agents.connections = MachineConnections(
             state, get_current_comm_home(), os.environ, opened.app.post_fleet_changed, why_not_user=lambda *_: ""
         )
         if only:
@@ -126,7 +125,7 @@ async def test_x_removes_the_marked_agents_of_both_machines(comm_home, atlas):
             opened.nav.select(key)
             await opened.pilot.press("plus")
         await opened.pilot.press("x")
-        await opened.until(lambda: "@atlas" in opened.widget_text("#confirm-lines"), "the confirmation")
+        await opened.until(lambda: "on atlas" in opened.widget_text("#confirm-lines"), "the confirmation")
         await opened.pilot.press("left", "enter")
         await opened.until(lambda: opened.widget_text("#message") == "Removed 2 agents", "the result")
         await opened.until(lambda: not {f"@atlas/row:{row}", "gone"} & set(opened.lines.line_keys), "both are gone")
@@ -166,8 +165,3 @@ async def test_key_from_another_machine_never_resolves_to_a_third_one(comm_home,
         assert borg.find_agent_list_entry("@atlas/api") is None
         assert borg.find_agent_list_entry("api") is None
         assert borg.prefix_key_with_machine("@atlas/api") == "@borg/@atlas/api"
-
-
-@pytest.mark.parametrize(("cells", "shown"), [(14, "shop/li…@atlas"), (18, "shop/limits@atlas "), (7, "shop/l…")])
-def test_name_that_is_cut_keeps_its_machine(cells, shown):
-    assert AgentNameAndTitle("shop/limits@atlas", "").fit_to_width(cells) == (shown, "")

@@ -61,7 +61,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     turn("docs", "echo draft >guide; git add guide; git commit -qm draft; git reset -q HEAD~; echo final >guide")
     turn("tax", "echo 'RATE = 3' >price.py")
     terminal.press("G")  # the one that asked about the set-up stays on top until the cursor leaves it
-    terminal.wait_for_text("3 inactive")
+    terminal.wait_for_text("3 unmerged")
 
     # The changes, a comment, and a second round that shows only what is new.
     select("cart")
@@ -74,9 +74,9 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.press("C-s")
     assert all(words in mail("cart") for words in ("price.py", "RATE = 2", "Please test this"))
     terminal.press("Escape")
-    terminal.wait_for_text("3 inactive")
+    terminal.wait_for_text("3 unmerged")
     turn("cart", f"{COMMAND} poll; echo 'assert RATE' >test.py")
-    terminal.wait_for_text("3 inactive")
+    terminal.wait_for_text("3 unmerged")
     terminal.press("f")
     terminal.wait_for_text("assert RATE")
     assert not terminal.has_text("RATE = 2")
@@ -102,7 +102,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.press("C-s", "r")
     terminal.wait_for_text("Sent the task to alpha/tax as a message")
     turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
-    terminal.wait_for_text("1 inactive")
+    terminal.wait_for_text("1 unmerged")
     terminal.press("M")
     terminal.wait_for_text("Yes, merge (y)")
     terminal.press("Right", "Enter")

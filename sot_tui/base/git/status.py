@@ -72,6 +72,8 @@ class GitStatus(NamedTuple):
     """Whether the branch has work of its own, and its base holds all of it."""
     earlier_files: int = 0
     """How many changed files are not counted, because they are as they were before the agent started."""
+    work: str = ""
+    """A hash of the working files alone. Unlike `version`, it stays when they are committed or their base lands."""
 
 
 def sum_changed_files_and_lines(files: tuple[ChangedFile, ...]) -> ChangedFileAndLineCounts:

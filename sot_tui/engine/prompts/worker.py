@@ -38,7 +38,9 @@ RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
 RESET_MARGIN_SECS = 3.0
 """Our clock may be ahead of the API's."""
 
-_COMMANDS_WITHOUT_USAGE = frozenset({"/model", "/login", "/logout", "/usage", "/status", "/rename", "/exit", "/quit"})
+_EXIT_COMMANDS = frozenset({"/exit", "/quit"})
+_COMMANDS_WITHOUT_USAGE = frozenset({"/model", "/login", "/logout", "/usage", "/status", "/rename", *_EXIT_COMMANDS})
+_EXIT_SECS, _EXIT_POLL_SECS = 10.0, 0.1
 _OVERTAKEN = "you typed in its terminal while a prompt waited, so that was not sent"
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
 
@@ -164,7 +166,7 @@ class PromptQueueWorker:
             return RETRY_SECS
         if (remaining := max(self._not_before, self._turn_end_deadline) - self._clock.monotonic()) > 0:
             return remaining
-        return await self._deliver_prompt(prompt_route, prompt)
+        return await self._deliver_prompt(agent, prompt_route, prompt)
 
     async def _publish_waiting_reason(
         self, obstacle: str, agent: AgentView, *, needs_user: bool = False, passes: bool = False
@@ -242,7 +244,7 @@ class PromptQueueWorker:
             return queue.with_hold(UNDELIVERED, _OVERTAKEN)
         return queue
 
-    async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
+    async def _deliver_prompt(self, agent: AgentView, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
         # A typed prompt carries no id, so only its time tells it from an earlier one with the same text.
         is_typed = prompt_route.route_id == BY_KEYS
         begun = prompt._replace(attempt=f"{BY_KEYS}:{self._clock.now():.3f}" if is_typed else prompt_route.route_id)
@@ -255,10 +257,24 @@ class PromptQueueWorker:
         if self._key not in self._queues.queues or self._queues.queues[self._key].prompts[0] != begun:
             return 0.0  # the user changed the queue in the meantime
         delivery = await prompt_route.deliver(begun)
+        if delivery.status in {DeliveryStatus.DELIVERED, DeliveryStatus.UNKNOWN} and await self._has_exited(
+            agent, prompt
+        ):
+            delivery = DeliveryResult(DeliveryStatus.DELIVERED)
         if delivery.status is DeliveryStatus.UNKNOWN and ":" in prompt_route.route_id:
             return 0.0  # the next step asks the plugin or the server for the result
         await self._record_delivery(begun, delivery)
         return RETRY_SECS if delivery.status is DeliveryStatus.NOT_NOW else 0.0
+
+    async def _has_exited(self, agent: AgentView, prompt: StoredPrompt) -> bool:
+        """Wait for an agent that was told to exit. It cannot confirm that, so its end is the confirmation."""
+        deadline = self._clock.monotonic() + _EXIT_SECS
+        while prompt.text.strip() in _EXIT_COMMANDS and self._clock.monotonic() < deadline:
+            agent = get_roster(self._core.fleet).refresh(agent)
+            if agent.ended or not (agent.row or agent.session):
+                return True
+            await asyncio.sleep(_EXIT_POLL_SECS)
+        return False
 
     async def _recover_interrupted_delivery(self, agent: AgentView, prompt: StoredPrompt) -> float:
         self._recovering_since = self._recovering_since or self._clock.monotonic()

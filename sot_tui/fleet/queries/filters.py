@@ -6,6 +6,7 @@ from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import describe_check
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.display import AgentDisplayStatus, build_display_status
 
 if TYPE_CHECKING:
@@ -73,10 +74,9 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         return any(name.casefold().startswith(term.text) for name in (agent.host, entry.machine))
     if term.field == "is":
         section = entry.sort_key[0]
-        return any(
-            word.startswith(term.text)
-            for word in (section.label, section.name.lower(), check.state.value if check else "")
-        )
+        words = [section.label, section.name.lower(), check.state.value if check else ""]
+        words += ["inactive", "quiet"] * (section is AgentListSection.UNMERGED)  # scripts have always found them so
+        return any(word.startswith(term.text) for word in words)
     states = (entry.state.value, status.word, entry.state_label.lower())
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)

@@ -9,6 +9,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.base.git.status import GitStatus
     from sot_tui.comm.home import CommHome
 
@@ -30,6 +31,7 @@ class AgentReview(NamedTuple):
     """The `GitStatus.version` that was reviewed; empty if unknown."""
     worktree: str = ""
     """Tells the worktree from a later one at the same path; empty until it exists."""
+    failed_at: float = 0.0
 
     @property
     def is_pending(self) -> bool:
@@ -42,13 +44,18 @@ class AgentReview(NamedTuple):
     def is_outdated(self, git: GitStatus | None) -> bool:
         return bool(git and git.version and self.version and git.version != self.version)
 
-    def format_badge(self, git: GitStatus | None) -> str:
+    def has_current_error(self, git: GitStatus | None, session: Session | None) -> bool:
+        """Return whether the reviewer could not finish, and the agent has not gone on since."""
+        has_gone_on = session is not None and max(session.turn_started, session.finished) > self.failed_at > 0
+        return self.state == FAILED and not (has_gone_on or self.is_outdated(git))
+
+    def format_badge(self, git: GitStatus | None, session: Session | None) -> str:
         """Return the words for the agent's line. A verdict lapses when the work changes, but open findings stay."""
         if self.is_pending:
             return "in review" if self.state == RUNNING else "review planned"
         is_current = not self.is_outdated(git)
-        if self.state == FAILED and is_current:
-            return "review failed"
+        if self.has_current_error(git, session):
+            return "not reviewed"
         if self.open_findings:
             return _count_findings(self.open_findings)
         return "no findings" if self.state == DONE and is_current and not self.findings else ""
@@ -59,7 +66,7 @@ class AgentReview(NamedTuple):
             AFTER_CHECK: f"{name} will review this work once its check has passed",
             RUNNING: f"{name} is reviewing this work",
             DONE: f"{name} reviewed this work: {_count_findings(self.findings)}",
-            FAILED: f"Review failed: {self.error}",
+            FAILED: f"Not reviewed: {self.error}",
         }.get(self.state, "")
 
 

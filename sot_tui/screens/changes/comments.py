@@ -129,7 +129,7 @@ class ReviewComments:
             elif comment in ready:
                 self.save_comment(comment._replace(sent=sent))
         self._window_state.show_success(
-            describe_successful_send(outcome, show.pluralize(len(ready), "comment"), line.name)
+            describe_successful_send(outcome, show.pluralize(len(ready), "comment"), line.caption)
         )
         await self.update_delivery_status(line.agent.address)
 

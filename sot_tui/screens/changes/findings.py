@@ -9,6 +9,7 @@ from sot_tui.screens.actions import KeyContext, format_shortest_key
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.status.reviews import AgentReview
     from sot_tui.screens.changes.comments import ReviewComments
@@ -61,10 +62,14 @@ class FindingTriage:
         if tops:
             view.move_cursor(next((at for at in tops if (at - start) * direction >= 0), tops[0]), view.size.height // 3)
 
-    def describe(self, review: AgentReview, git: GitStatus) -> str:
+    def describe(self, review: AgentReview, git: GitStatus, session: Session | None) -> str:
         """Return the sentence above the diff, or "" if there is nothing to say."""
         count, is_outdated = len(self.undecided_ids), review.is_outdated(git)
-        if review.is_pending or ((review.error or not (count or review.findings)) and not is_outdated):
+        if (
+            review.is_pending
+            or review.has_current_error(git, session)
+            or not (count or review.findings or review.error or is_outdated)
+        ):
             return review.describe()
         if not count:
             return ""

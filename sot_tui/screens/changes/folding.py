@@ -20,7 +20,7 @@ class DiffFolding:
 
     def __init__(self, view: DiffView, comments: ReviewComments, rewrap: Callable[[], None]) -> None:
         self._view, self._comments, self._rewrap = view, comments, rewrap
-        self._files: Sequence[FileDiff] = ()
+        self.files: Sequence[FileDiff] = ()
         self._folded_by_user: dict[tuple[str, str], bool] = {}
         """Whether the user has folded or unfolded a file, by its path and fingerprint."""
 
@@ -29,7 +29,7 @@ class DiffFolding:
         view, spot = self._view, self._view.screen_row_at_cursor
         row = view.get_diff_line_for_screen_row(spot)
         path, above = view.files[spot.file].path if spot else "", view.cursor_screen_row_index - view.scroll_offset.y
-        self._files, view.range_from, view.screen_rows = loaded.diff.files, None, []
+        self.files, view.range_from, view.screen_rows = loaded.diff.files, None, []
         view.files, view.rows = tuple(entry.file for entry in loaded.diff.files), loaded.rows
         self._rewrap()
         if path in loaded.rows:
@@ -47,7 +47,7 @@ class DiffFolding:
     def apply(self) -> None:
         """Tell the view which files are folded, and why."""
         labels = {
-            entry: "viewed" if entry.fingerprint in self._comments.viewed else entry.generated for entry in self._files
+            entry: "viewed" if entry.fingerprint in self._comments.viewed else entry.generated for entry in self.files
         }
         self._view.labels = {entry.file.path: label for entry, label in labels.items()}
         self._view.collapsed = {
@@ -57,7 +57,7 @@ class DiffFolding:
         }
 
     def toggle_file(self, number: int) -> None:
-        entry = self._files[number]
+        entry = self.files[number]
         self._folded_by_user[_make_file_collapse_state_key(entry)] = entry.file.path not in self._view.collapsed
         self._rewrap()
 
@@ -72,7 +72,7 @@ class DiffFolding:
 
     def toggle_viewed(self, number: int) -> int:
         """Mark or unmark a file as viewed. Go to the next unviewed file, and return its number."""
-        files = self._files
+        files = self.files
         self._comments.toggle_file_viewed_mark(files[number].fingerprint)
         self._folded_by_user.pop(_make_file_collapse_state_key(files[number]), None)
         self._view.range_from = None
@@ -84,7 +84,7 @@ class DiffFolding:
 
     def go_to_row(self, file: int, row: int) -> None:
         """Move the cursor to a row of a file, unfolding the file if needed."""
-        entry = self._files[file]
+        entry = self.files[file]
         if row != HEADER_ROW and entry.file.path in self._view.collapsed:
             self._folded_by_user[_make_file_collapse_state_key(entry)] = False
             self._rewrap()

@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.loading import LoadedDiff
 
 
-def format_agent_name_and_line_counts(agent_name: str, loaded: LoadedDiff, cells: int) -> Content:
-    """Return the agent's name with the numbers of lines added and removed in this diff."""
+def format_line_counts(loaded: LoadedDiff, cells: int) -> Content:
+    """Return the numbers of files, and of lines added and removed, in this diff."""
     totals = sum_changed_files_and_lines(tuple(entry.file for entry in loaded.diff.files))
     plus, minus = summary.format_line_counts(totals.added, totals.removed)
     size = Content.assemble((f" {plus}", "$state-done"), (f" {minus:>3}", "$state-error"))
-    return Content.styled(show.fit_to_width(show.sanitize(agent_name), cells - len(size)), "b") + size
+    return Content.styled(show.fit_to_width(show.pluralize(totals.files, "file"), cells - len(size)), "$faint") + size
 
 
 def _get_base_branch_name(status: GitStatus) -> str:
@@ -57,12 +57,11 @@ def format_branch_status_line(loaded: LoadedDiff, viewed_marks: Collection[str],
 
 
 def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: float, now: float) -> list[str]:
-    """Return the sentences above the diff: predicted conflicts, and what the diff leaves out or why it is empty."""
+    """Return the sentence above the diff: what the diff leaves out or why it is empty."""
     status, note = loaded.status, loaded.diff.note
     if loaded.version.tree and not loaded.diff.files:
         base = _get_base_branch_name(status) if selected is not DiffRange.UNCOMMITTED else ""
         note = f"Nothing has changed since {base}" if base else "Everything is committed"
         if loaded.diff.is_since_seen:
             note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
-    conflicts = " · ".join(map(summary.describe_conflict, status.conflicts))
-    return list(filter(None, (conflicts and f"This work {conflicts}", note)))
+    return [note] * bool(note)

@@ -22,7 +22,7 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
     if review.is_pending:
         start_now = "Review now" if review.state == AFTER_CHECK else ""
         dialog = ConfirmDialog(
-            machine, f"Stop the review of {line.name}?", (("Now", review.describe()),), "Stop", start_now
+            machine, f"Stop the review of {line.caption}?", (("Now", review.describe()),), "Stop", start_now
         )
         if choice := await screen.push_screen_and_await_result(dialog):
             command = CancelReview(folder) if choice == 1 else RequestReview(folder, review.reviewer)
@@ -41,6 +41,6 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
         ("Findings", f"Arrive as draft comments.{replaces}"),
     )
     names = (reviewer.name for reviewer in reviewers)
-    dialog = ChoiceDialog(machine, f"Who should review {line.name}?", facts, *names)
+    dialog = ChoiceDialog(machine, f"Who should review {line.caption}?", facts, *names)
     if choice := await screen.push_screen_and_await_result(dialog):
         machine.show_command_result(await machine.client.run_command(RequestReview(folder, reviewers[choice - 1].key)))

@@ -24,16 +24,18 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.changes import editor_command, header
-from sot_tui.screens.changes.comment_editor import CommentEditor
+from sot_tui.screens.changes.comment_actions import CommentActions
 from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
-from sot_tui.screens.changes.findings import FindingTriage
 from sot_tui.screens.changes.folding import DiffFolding
 from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
+from sot_tui.screens.changes.moving_comments import move_comments_with_their_lines
+from sot_tui.screens.changes.navigation import DiffNavigation
 from sot_tui.screens.changes.review_request import request_or_cancel_review
-from sot_tui.screens.changes.search import DiffSearchBar
-from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
+from sot_tui.screens.changes.status_text import would_merge_only_commit
+from sot_tui.screens.changes.task_panel import TaskPanel
+from sot_tui.screens.list import accepted
 from sot_tui.screens.merging.opening import open_merge_dialog
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.text_box.attaching import Destination
@@ -41,14 +43,15 @@ from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 from sot_tui.work import diff
-from sot_tui.work.review.comments import create_empty_comment, format_comments
-from sot_tui.work.review.values import DiffRange, ReviewComment
+from sot_tui.work.review.values import DiffRange
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import ScreenResume
 
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
+    from sot_tui.screens.changes.review_pass import ReviewPass
     from sot_tui.screens.window_state import WindowState
 
 _NEEDS_DIFF = frozenset({"comment", "range", "fold", "mark", "open_editor", "search", "next_change", "previous_change"})
@@ -57,26 +60,28 @@ _REQUEST_WAIT_SECS = 0.02
 
 
 class ChangesScreen(BaseScreen[None]):
-    """Shows an agent's diff for review. `key` is the agent's key in the agent list."""
+    """Shows one agent's result and diff. Going on to the next task replaces it with that task's screen."""
 
     WHERE = KeyContext.CHANGES
     OFFERS = True
     AUTO_FOCUS = "#diff"
 
-    def __init__(self, window_state: WindowState, key: str, name: str, folder: str) -> None:
-        super().__init__(window_state)
-        self._key, self._agent_name, self._folder = key, name, folder
-        self._loader = DiffLoader(window_state.client, folder)
-        self.comments, self.files = ReviewComments(window_state, folder), ChangedFileList()
+    def __init__(self, window_state: WindowState, line: AgentListEntry, review_pass: ReviewPass) -> None:
+        machine, folder = window_state.machine_state_for_entry(line), line.agent.work_folder
+        super().__init__(machine)
+        self._key, self._agent_name, self._folder, self._pass = line.identity, line.caption, folder, review_pass
+        self._loader = DiffLoader(machine.client, folder)
+        self.comments, self.files = ReviewComments(machine, folder), ChangedFileList()
         self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
-        destination = Destination(window_state.client, PromptTarget(folder=folder))
-        self._editor = CommentEditor(self.comments, self.diff, self._show_comments, destination)
-        self._findings, self._last_review = (
-            FindingTriage(self.comments, self.diff, self._show_comments),
-            self._agent_review,
+        destination = Destination(machine.client, PromptTarget(folder=folder))
+        self._commenting = CommentActions(
+            self, self._key, self.comments, self.diff, self.files, self._show_comments, destination
         )
+        self._editor, self._findings = self._commenting.editor, self._commenting.findings
         self._folding = DiffFolding(self.diff, self.comments, self._rewrap_diff)
-        self.search = DiffSearchBar(self.diff, self._folding.go_to_row)
+        self._navigation = DiffNavigation(self, self.diff, self.files, self._folding, self._findings, self._loader)
+        self.search, self._last_review = self._navigation.search, self._agent_review
+        self._task_panel = TaskPanel(machine)
         self._shown = make_empty_diff_with_note("Reading the changes …")
         self._loading_lock = asyncio.Lock()
         self._failed_at_version = ""
@@ -86,6 +91,7 @@ class ChangesScreen(BaseScreen[None]):
         self._layout_width = self._reload_count = 0
         self._diff_requested = asyncio.Event()
         self._initial_load = asyncio.create_task(self._load_initial_diff())
+        review_pass.visit(line)
 
     async def on_compose(self) -> None:
         """Before building the widgets, wait briefly for the diff request to be sent, so that git runs in parallel."""
@@ -94,6 +100,8 @@ class ChangesScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         yield StuckLockBanner(self.window_state)
+        yield self._task_panel.heading
+        yield self._task_panel
         above = (
             show.ClickableButtonLine(id="changes-views"),
             show.SanitizedTextWidget(id="changes-facts"),
@@ -120,12 +128,18 @@ class ChangesScreen(BaseScreen[None]):
             self._loader.range = DiffRange.SINCE_BASE
         self._diff_requested.set()
         try:
-            return await self._loader.load_diff(quick=True)
+            return await self._load_diff(quick=True)
         except UnreadableError as error:
             return make_empty_diff_with_note(
                 f"The changes could not be read: {error.message}. Press "
                 f"{key_label_for('reload', KeyContext.CHANGES)} to try again"
             )
+
+    async def _load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
+        loaded = await self._loader.load_diff(quick=quick, current=current)
+        if self.window_state.fleet.stance is EngineRole.HOST:
+            await move_comments_with_their_lines(self.comments, loaded, self._loader)
+        return loaded
 
     async def _load_review(self) -> None:
         """Load the saved review comments and viewed-file marks, keeping any that the user added while they loaded."""
@@ -169,7 +183,7 @@ class ChangesScreen(BaseScreen[None]):
             if not self._shown.status.at:
                 await self._load_review()
             try:
-                loaded = await self._loader.load_diff(current=self._shown)
+                loaded = await self._load_diff(current=self._shown)
             except UnreadableError as error:  # keep what is shown
                 status = self.window_state.fleet.git.get(self._folder)
                 self._failed_at_version = status.version if status else ""
@@ -189,7 +203,7 @@ class ChangesScreen(BaseScreen[None]):
             previous = self._loader.range
             self._loader.range = DiffRange((int(number) - 1 if number else previous.value + 1) % len(DiffRange))
             try:
-                self._show_review_diff(await self._loader.load_diff(quick=True))
+                self._show_review_diff(await self._load_diff(quick=True))
             except UnreadableError as error:
                 self._loader.range = previous
                 self.window_state.show_error(f"The changes could not be read: {error.message}")
@@ -248,17 +262,23 @@ class ChangesScreen(BaseScreen[None]):
         if not self.diff.is_attached:
             return
         shown, now, width, sidebar = self._shown, self.window_state.now(), self.app.size.width, self._sidebar_width
-        self.set_widget_text(
-            "changes-name",
-            header.format_agent_name_and_line_counts(self._agent_name, shown, (sidebar or width + 1) - 3),
-        )
+        line = self.window_state.find_agent_list_entry(self._key)
+        self._task_panel.show_task(line, self._pass.describe_progress(self._key))
+        self.set_widget_text("changes-name", header.format_line_counts(shown, (sidebar or width + 1) - 3))
         tabs = header.format_diff_range_tabs(shown.status, self._loader.range, width - sidebar - 2)
         self.get_cached_child("changes-views", show.ClickableButtonLine).set_buttons(tabs, 3)
         self.set_widget_text("changes-facts", header.format_branch_status_line(shown, self.comments.viewed, now))
         notes = header.list_notices_above_diff(shown, self._loader.range, self._loader.seen.at, now)
-        notes += filter(None, [self._findings.describe(self._agent_review, shown.status)])
+        notes += filter(None, [self._findings.describe(self._agent_review, shown.status, line and line.agent.session)])
         self.get_cached_child("changes-note", show.SanitizedTextWidget).display = bool(notes)
         self.set_widget_text("changes-note", Content("\n").join(map(show.make_sanitized_content, notes)))
+
+    def action_switch_view(self) -> None:
+        """Show the whole task and answer in place of the diff, or the diff again."""
+        self._task_panel.toggle_whole()
+        self.get_cached_child("changes", Container).display = not self._task_panel.is_whole
+        self.refresh_on_clock_tick()
+        self.set_focus(self._task_panel if self._task_panel.is_whole else self.diff)
 
     def on_screen_resume(self, event: ScreenResume) -> None:
         """Skip Textual's redundant style refresh when the screen first opens."""
@@ -305,65 +325,13 @@ class ChangesScreen(BaseScreen[None]):
     @on(LineList.Clicked, "#diff")
     def _handle_click(self) -> None:
         if (row := self.diff.get_diff_line_for_screen_row(self.diff.screen_row_at_cursor)) and row.sign == diff.FOLD:
-            self.action_fold()
+            self._navigation.action_fold()
 
     @on(LineList.Opened, "#diff")
     async def _handle_double_click(self) -> None:
-        await self.action_act("comment" if self.diff.selected_code_rows() or self._selected_comment() else "fold")
-
-    def action_to_files(self) -> None:
-        self.set_focus(self.files)
-
-    def action_to_diff(self) -> None:
-        self.set_focus(self.diff)
-
-    def action_next_change(self, direction: int = 1) -> None:
-        self.action_to_diff()
-        if self.search.display:
-            self.search.go_to_next_match(direction)
-        elif self._findings.undecided_ids:
-            self._findings.go_to_next(self.diff.cursor_screen_row_index + direction, direction)
-        elif not self.diff.jump_to_change(direction):
-            self.window_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
-
-    def action_previous_change(self) -> None:
-        self.action_next_change(-1)
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_fold(self) -> None:
-        """Expand hidden context lines. On a file header, collapse or expand the file. On a finding, keep it."""
-        spot = self.diff.screen_row_at_cursor
-        row = self.diff.get_diff_line_for_screen_row(spot)
-        if spot is None or self.focused is self.files:
-            self.action_to_diff()
-        elif finding := self._findings.at_cursor:
-            self._findings.toggle_kept(finding)
-        elif row and row.sign == diff.FOLD:
-            try:
-                await self._folding.expand_context(spot.file, row, self._loader)
-            except UnreadableError as error:
-                self.window_state.show_error(f"Those lines could not be read: {error.message}")
-        elif spot.row == HEADER_ROW:
-            self._folding.toggle_file(spot.file)
-
-    def action_mark(self) -> None:
-        """Mark the current file as viewed, fold it and go to the next unviewed file. If it is viewed, unmark it."""
-        number = self.diff.screen_row_at_cursor.file if self.diff.screen_row_at_cursor else 0
-        if not self._shown.diff.files[number].fingerprint:
-            self.window_state.show_error("This file was not read, so a later change in it would go unnoticed")
-            return
-        target = self._folding.toggle_viewed(number)
-        self.files.select_key(f"file:{target}")
-        self.refresh_on_clock_tick()
-
-    def action_search(self) -> None:
-        self.search.open()
-
-    def action_range(self) -> None:
-        """Start a range selection at the cursor, or cancel the current one."""
-        self.action_to_diff()
-        self.diff.range_from = None if self.diff.range_from else self.diff.screen_row_at_cursor
-        self.diff.repaint()
+        await self.action_act(
+            "comment" if self.diff.selected_code_rows() or self._commenting.find_selected_comment() else "fold"
+        )
 
     def action_back(self) -> None:
         """End the search or the range selection. If neither is active, close the screen."""
@@ -371,15 +339,50 @@ class ChangesScreen(BaseScreen[None]):
             self.search.close()
             return
         if self.diff.range_from:
-            self.action_range()
+            self._navigation.action_range()
             return
-        count = sum(not (comment.sent or comment.is_undecided) for comment in self.comments.by_id.values())
-        if count and not self.comments.is_sending:
-            self.window_state.show_success(
-                f"{show.pluralize(count, 'comment')} for {self._agent_name} not sent yet. Press "
-                f"{key_label_for('changes')} to go on"
-            )
+        if self._task_panel.is_whole:
+            self.action_switch_view()
+            return
+        if unsent := self._describe_unsent_comments():
+            self.window_state.show_success(f"{unsent}. Press {key_label_for('changes')} to go on")
         self.dismiss()
+
+    def _describe_unsent_comments(self) -> str:
+        count = sum(not (comment.sent or comment.is_undecided) for comment in self.comments.by_id.values())
+        is_unsent = count and not self.comments.is_sending
+        return f"{show.pluralize(count, 'comment')} for {self._agent_name} not sent yet" if is_unsent else ""
+
+    # -- the pass ------------------------------------------------------------------------------------------------------
+
+    def action_accept_task(self) -> None:
+        if line := self.window_state.find_agent_list_entry(self._key):
+            self.window_state.marked.discard(line.identity)  # a mark of an earlier version would take this with it
+            accepted.accept(self.window_state, line, self._shown.status)
+            self.action_next_waiting()
+
+    def action_next_waiting(self) -> None:
+        following, unsent = self._pass.find_next(self._key), self._describe_unsent_comments()
+        self.window_state.show_success(
+            ". ".join(filter(None, (unsent, "" if following else self._pass.describe_end())))
+        )
+        if following:
+            self.app.switch_screen(ChangesScreen(self.window_state, following, self._pass))
+        else:
+            self.refresh_on_clock_tick()
+
+    def action_merge(self) -> None:
+        """Merge the accepted tasks, from the list, where their progress shows. If there are none, merge this one."""
+        if accepted.list_accepted(self.window_state):
+            self.dismiss()
+            open_merge_dialog(
+                self.app, self.window_state.local_machine_state, accepted.list_marked_or_accepted(self.window_state)
+            )
+        elif line := self.window_state.find_agent_list_entry(self._key):
+            open_merge_dialog(self.app, self.window_state, [line])
+
+    def get_action_owner(self, name: str) -> object:
+        return next(owner for owner in (self, self._commenting, self._navigation) if hasattr(owner, f"action_{name}"))
 
     # -- available actions ---------------------------------------------------------------------------------------------
 
@@ -387,11 +390,19 @@ class ChangesScreen(BaseScreen[None]):
         line = self.window_state.find_agent_list_entry(self._key)
         reasons = {
             "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
+            f"Press {key_label_for('switch_view', KeyContext.CHANGES)} to see the diff": name
+            in _NEEDS_DIFF | {"to_files", "to_diff"}
+            and self._task_panel.is_whole,
+            "Only a finished task with unmerged work can be accepted": name == "accept_task"
+            and not (line and accepted.find_work_to_accept(self.window_state, line)),
+            "Its changes have not been read, so they cannot be accepted": name == "accept_task"
+            and not self._shown.version.tree,
+            f"{self._agent_name} has no result to show": name == "switch_view" and not self._task_panel.display,
             (
                 f"That file is on {self.window_state.machine}. To edit it there, press "
                 f"{key_label_for('back', KeyContext.CHANGES)} and then {key_label_for('shell')} for a shell"
             ): (name == "open_editor" and self.window_state.machine),
-            "Select a comment first": name == "delete" and not self._selected_comment(),
+            "Select a comment first": name == "delete" and not self._commenting.find_selected_comment(),
             f"No comment is ready. Press {key_label_for('comment', KeyContext.CHANGES)} to write or finish one": name
             in {"send", "copy"}
             and not self.comments.comments_ready_to_send,
@@ -408,11 +419,21 @@ class ChangesScreen(BaseScreen[None]):
 
     def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show an action's key hint. The hint for folding is hidden while the cursor is on code."""
+        if name == "next_waiting" and not self._pass.find_next(self._key):
+            return False
         return super().should_show_key_hint(name) and not (name == "fold" and self.diff.selected_code_rows())
 
     def get_key_hint_label(self, action: UserAction) -> str:
         if action.name == "fold" and self._findings.at_cursor:
             return "keep"
+        if action.name == "switch_view" and self._task_panel.is_whole:
+            return "diff"
+        if action.name == "merge" and (count := len(accepted.list_accepted(self.window_state))):
+            return f"merge {count} accepted"
+        if action.name == "merge" and would_merge_only_commit(self._shown.status):
+            return "commit"
+        if action.name == "accept_task" and self._pass.find_next(self._key):
+            return "accept and next"
         return "next match" if action.name == "next_change" and self.search.display else action.label
 
     def get_text_field_key_context(self) -> KeyContext | None:
@@ -430,37 +451,7 @@ class ChangesScreen(BaseScreen[None]):
         if line := self.window_state.find_agent_list_entry(self._key):
             self.start_worker(lambda: request_or_cancel_review(self, self.window_state, line))
 
-    def action_merge(self) -> None:
-        if line := self.window_state.find_agent_list_entry(self._key):
-            open_merge_dialog(self.app, self.window_state, [line])
-
     # -- comments ------------------------------------------------------------------------------------------------------
-
-    def _selected_comment(self) -> ReviewComment | None:
-        if self.focused is self.files:
-            return self.comments.by_id.get((self.files.selected_key or "").partition(":")[2])
-        return (
-            self.comments.by_id.get(self.diff.screen_row_at_cursor.comment) if self.diff.screen_row_at_cursor else None
-        )
-
-    def action_comment(self) -> None:
-        """Start a comment on the current line or range, or edit the unsent comment that is already there."""
-        view, comment = self.diff, None if self.diff.range_from else self._selected_comment()
-        if comment is None or comment.sent:
-            if not view.selected_code_rows():
-                self.window_state.show_error("Select lines of code in one file first")
-                return
-            new = create_empty_comment(view.get_path_and_line_at_cursor()[0], view.selected_code_rows())
-            own = (old for old in self.comments.by_id.values() if not (old.sent or old.author))
-            comment = next((old for old in own if old[1:6] == new[1:6]), new)
-        if self._findings.scroll_to_unseen_part(comment):
-            return
-        if comment.path not in view.rows and not comment.author:
-            self.window_state.show_error(
-                f"That file is not in this view. Press {key_label_for('next_view', KeyContext.CHANGES)} for another"
-            )
-            return
-        self._editor.open(comment)
 
     @on(TextArea.Changed)
     def _handle_comment_edit(self) -> None:
@@ -498,30 +489,12 @@ class ChangesScreen(BaseScreen[None]):
             self._editor.close(is_finished=action != "back")
             self.refresh_from_agent_snapshot()
 
-    @work(group="delete", exit_on_error=False)
-    async def action_delete(self) -> None:
-        """Delete the selected comment. Asks first, unless it is a finding that the user has not kept or edited."""
-        comment = self._selected_comment()
-        if comment is None:
-            return
-        if comment.is_undecided:
-            self._findings.drop(comment)
-        elif await self.push_screen_and_await_result(
-            ConfirmDialog(self.window_state, "Delete this comment?", (("Comment", comment.text),), Dangerous("Delete"))
-        ):
-            self.comments.delete_comment(comment)
-            self._show_comments()
-
-    def action_copy(self) -> None:
-        """Copy the comments as the message that would be sent."""
-        self.app.copy_to_clipboard(show.sanitize_for_editing(format_comments(self.comments.comments_ready_to_send)))
-        self.window_state.show_success(show.format_clipboard_notice("the comments"))
-
     @work(group="send", exit_on_error=False)
     async def action_send(self) -> None:
         """Send the comments. Sending continues if the screen is closed."""
         if line := self.window_state.find_agent_list_entry(self._key):
             self._mark_shown_diff_seen()
+            accepted.unmark(self.window_state, line)
             self.comments.send_task = asyncio.create_task(self.comments.send(line))
             await asyncio.shield(self.comments.send_task)
             self._show_comments()

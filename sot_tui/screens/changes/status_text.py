@@ -21,9 +21,6 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 _PANEL_FILES = 4
-_NAMES_BRANCH_FROM, _MAX_BRANCH_CELLS = 70, 20
-"""The list width from which a conflict warning names the other branch, and the most cells that the name takes."""
-_COUNTS_OTHERS_FROM = 100
 
 
 def find_agent_folder(line: AgentListEntry | None) -> str:
@@ -37,10 +34,15 @@ def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | No
     return fleet.git.get(find_agent_folder(line)) if fleet.git else None
 
 
+def would_merge_only_commit(git: GitStatus | None) -> bool:
+    """Return whether work is in the main checkout with no branch to merge into, so that the merge key commits it."""
+    return git is not None and git.common == f"{git.top}/.git" and (not git.base or git.base.endswith(f"/{git.branch}"))
+
+
 def format_line_counts(added: int | None, removed: int | None) -> list[StyledTextSpan]:
     """Format the counts of added and removed lines as two columns."""
     plus, minus = summary.format_line_counts(added, removed)
-    return [StyledTextSpan(f" {plus:>3}", "added"), StyledTextSpan(f" {minus:>3}", "removed")] if plus or minus else []
+    return [StyledTextSpan(f" {plus:>4}", "added"), StyledTextSpan(f" {minus:>3}", "removed")] if plus or minus else []
 
 
 def format_line_counts_or_git_status(file: ChangedFile) -> list[StyledTextSpan]:
@@ -49,30 +51,24 @@ def format_line_counts_or_git_status(file: ChangedFile) -> list[StyledTextSpan]:
     return sized or [StyledTextSpan(f" {show.sanitize(file.note or file.status)}", "dim")]
 
 
-def _get_conflicts_unless_agent_is_busy(
-    status: GitStatus | None, line: AgentListEntry
-) -> tuple[PredictedConflict, ...]:
+def get_conflicts_unless_agent_is_busy(status: GitStatus | None, line: AgentListEntry) -> tuple[PredictedConflict, ...]:
     """Return an agent's predicted conflicts, except during its turn, when they may be out of date."""
     return status.conflicts if status and line.state not in {State.WORKING, State.BLOCKED} else ()
 
 
-def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int) -> list[StyledTextSpan]:
-    """Return the words in an agent's list entry that warn of a merge conflict, if one is predicted."""
-    conflicts = _get_conflicts_unless_agent_is_busy(find_git_status(fleet, line), line)
-    if not conflicts or list_width < _NAMES_BRANCH_FROM:
-        return [StyledTextSpan(" conflicts", "removed")] * bool(conflicts)
-    branch = show.fit_to_width(show.sanitize(conflicts[0].branch), _MAX_BRANCH_CELLS).rstrip()
-    others = f" and {len(conflicts) - 1} more" if len(conflicts) > 1 and list_width >= _COUNTS_OTHERS_FROM else ""
-    return [StyledTextSpan(f"  conflicts with {branch}{others}", "removed")]
+def format_conflict_warning(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
+    """Return the word in an agent's list entry that warns of a merge conflict. The pane says with what."""
+    conflicts = get_conflicts_unless_agent_is_busy(find_git_status(fleet, line), line)
+    return [StyledTextSpan(" conflicts", "removed")] * bool(conflicts)
 
 
 def format_review_badge(fleet: Fleet, line: AgentListEntry, *, is_crowded: bool) -> list[StyledTextSpan]:
     review = fleet.reviews.get(find_agent_folder(line)) if fleet.reviews else None
-    if review is None or not (badge := review.format_badge(find_git_status(fleet, line))):
+    if review is None or not (badge := review.format_badge(find_git_status(fleet, line), line.agent.session)):
         return []
-    if is_crowded and not (review.error or review.open_findings):
-        return []  # the name needs the room
-    return [StyledTextSpan(f" {badge}", "removed" if review.error else "strong" if review.open_findings else "dim")]
+    if is_crowded and not review.open_findings:
+        return []  # the title needs the room
+    return [StyledTextSpan(f" {badge}", "strong" if review.open_findings else "dim")]
 
 
 def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
@@ -94,7 +90,7 @@ def describe_pull_request(line: AgentListEntry, now: float, *, detailed: bool = 
 def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
     """Return the phrases of the git summary that is shown above an agent's terminal, with any conflicts first."""
     status = find_git_status(fleet, line)
-    conflicts = map(summary.describe_conflict, _get_conflicts_unless_agent_is_busy(status, line))
+    conflicts = map(summary.describe_conflict, get_conflicts_unless_agent_is_busy(status, line))
     pull_request = line.agent.pull_request.error or describe_pull_request(line, now)
     return [*conflicts, *summary.build_git_summary_parts(status, now, pull_request)] if status else []
 
@@ -103,7 +99,7 @@ def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[t
     """Return the (label, text) lines about an agent's git status, checks and conflicts, for the details dialog."""
     if (status := find_git_status(fleet, line)) is None:
         return []
-    conflicts = [summary.describe_conflict(conflict) for conflict in _get_conflicts_unless_agent_is_busy(status, line)]
+    conflicts = [summary.describe_conflict(conflict) for conflict in get_conflicts_unless_agent_is_busy(status, line)]
     conflicts += [f"conflicts not known: {status.conflicts_error}"] * bool(status.conflicts_error)
     checks = ("checks", describe_pull_request(line, now, detailed=True))
     return [
@@ -124,7 +120,7 @@ def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, message
         return messages(width)
     rows = [Content.styled(show.fit_to_width(summary.format_change_totals(status.totals), cells), "$faint")]
     styles = {"added": "$state-done", "removed": "$state-error", "dim": "$faint"}
-    conflicts = _get_conflicts_unless_agent_is_busy(status, line)
+    conflicts = get_conflicts_unless_agent_is_busy(status, line)
     stats_by_path = {
         path: [StyledTextSpan(" conflict", "removed")] for conflict in conflicts for path in conflict.paths
     }

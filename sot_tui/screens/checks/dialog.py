@@ -73,7 +73,7 @@ class CheckDialog(Dialog[None]):
         state = describe_check(check)
         if check and check.is_final:
             state += f" in try {check.attempt} of {check.tries}" * (bool(state) and check.tries > 1)
-        name = show.make_sanitized_content(line.name if line else "It is no longer in the list", "b")
+        name = show.make_sanitized_content(line.caption if line else "It is no longer in the list", "b")
         self.set_widget_text("check-title", name + show.make_sanitized_content(f"  {state}", "$second"))
         self.set_widget_text("check-facts", show.make_sanitized_content(_describe_result(check, output)))
         is_running = check is not None and check.state is CheckState.CHECKING

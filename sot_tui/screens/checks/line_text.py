@@ -14,9 +14,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
 
 _SHORT = {
-    "check passed": "check ✓",
-    "check failed": "check ✗",
-    "passed, tests changed": "check ✓?",
+    "check failed": "failed",
+    "passed, tests changed": "tests changed",
     "base fails too": "base fails",
 }
 
@@ -26,8 +25,9 @@ def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> lis
     if not check or not (words := describe_check(check)):
         return []
     if check.state is CheckState.AFTER_TURN and (line.why or (narrow and check.attempt == 1)):
-        return []  # a question, an error or the name needs the room
+        return []  # a question, an error or the title needs the room
     style = "warn" if check.needs_a_look else "done" if check.state is CheckState.PASSED else "second"
+    words = words.replace("check passed", "passed")
     words = _SHORT.get(words, words) if narrow else words + "…" * (check.state is CheckState.CHECKING)
     return [StyledTextSpan(f" {words}", style)]
 
@@ -37,6 +37,12 @@ def format_check_summary(line: AgentListEntry, now: float) -> str:
     check = get_current_check(line.agent, now)
     is_shown = check and check.needs_a_look and check.state is not CheckState.NOT_RUN
     return explain_check(check) if check and is_shown and line.why in {None, AttentionReason.DONE} else ""
+
+
+def is_told_by_check(line: AgentListEntry, now: float) -> bool:
+    """Return whether a line needs no summary: its check has passed, and the pane shows the answer to its task."""
+    check = get_current_check(line.agent, now) if line.has_result else None
+    return check is not None and check.state is CheckState.PASSED and not line.agent.pull_request.pull
 
 
 def prefers_pull_request(line: AgentListEntry, now: float) -> bool:

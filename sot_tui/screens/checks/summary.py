@@ -10,6 +10,7 @@ from sot_tui.fleet.checks import morning
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.fleet.values import Absence
 from sot_tui.screens import show
+from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
@@ -42,9 +43,16 @@ def format_summary_banner(state: WindowState, width: int) -> Content:
     if not is_needed:
         return Content("")
     lines = [show.make_sanitized_content(f"{morning.format_absence(absences[0], state.now())}:")]
-    for phrase in filter(None, (*morning.format_counts(results), morning.format_total_cost(results))):
-        if lines[-1].cell_length + len(phrase) + 2 <= width:
-            lines[-1] += Content.styled(f"  {phrase}", "b")
+    phrases = [
+        Content.styled(text, "b")
+        for text in (*morning.format_counts(results), morning.format_total_cost(results))
+        if text
+    ]
+    if any(result.outcome is morning.TaskOutcome.PASSED for result in results):
+        phrases.append(Content.styled(f"{key_label_for('changes')} reads them", "$second"))
+    for phrase in phrases:
+        if lines[-1].cell_length + phrase.cell_length + 2 <= width:
+            lines[-1] += Content("  ") + phrase
         else:
-            lines.append(Content.styled(phrase, "b"))
+            lines.append(phrase)
     return Content("\n").join(lines)

@@ -81,7 +81,7 @@ class FullScreenQuestionScreen(BaseScreen[str]):
             "asks" if sending.is_question_still_open(self.window_state, self._line, question) else "no longer asks this"
         )
         head = show.fill_markup_template(
-            " [b]$who[/] $asks  [$faint]$place[/]", who=self._line.name, asks=asks, place=position
+            " [b]$who[/] $asks  [$faint]$place[/]", who=self._line.caption, asks=asks, place=position
         )
         self.set_widget_text("whole-head", head)
         offered = {"page_down": scrolls, "page_up": scrolls, "open": not question.answers}

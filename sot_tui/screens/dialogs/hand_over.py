@@ -1,9 +1,11 @@
-"""Confirms a hand-over: says what goes to which vendor, and lets the user edit the successor's first prompt."""
+"""The one step of a hand-over: who takes over, what goes to which vendor, and the successor's first prompt."""
 
 from __future__ import annotations
 
+from time import monotonic
 from typing import TYPE_CHECKING
 
+from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 
@@ -13,11 +15,16 @@ from sot_tui.engine.client import UNSENT_PROMPT, HandOverWork
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.dialogs.account import Target, list_targets
 from sot_tui.screens.messages.drafts import Draft
+from sot_tui.screens.requests import guards
 from sot_tui.screens.text_box.box import TextBox
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from textual.app import ComposeResult
 
     from sot_tui.engine.client import HandOverPlan
@@ -27,59 +34,117 @@ if TYPE_CHECKING:
 _MAX_WIDTH, _LABEL_CELLS, _MAX_FACT_LINES = 76, 7, 4
 
 
-class HandOverDialog(Dialog[None]):
-    """An edited prompt is kept as a draft until the hand-over has begun."""
+class HandOverDialog(Dialog[Target | None]):
+    """Returns the account to move to, if the user chose one. It hands work over to a successor by itself.
+
+    An edited prompt is kept as a draft until the hand-over has begun.
+    """
 
     WHERE = KeyContext.HAND_OVER
-    AUTO_FOCUS = "#hand-over-prompt"
+    AUTO_FOCUS = "#accounts"
+    OFFERS = True
     DEFAULT_CSS = """
-    HandOverDialog > Vertical.frame { max-width: 76; height: 20; max-height: 100%; }
+    HandOverDialog > Vertical.frame { max-width: 76; height: 22; max-height: 100%; }
+    HandOverDialog #accounts { max-height: 30%; }
     HandOverDialog #hand-over-facts { height: auto; margin: 1 0; }
     HandOverDialog.-narrow #hand-over-facts { margin: 0; }
     HandOverDialog #hand-over-prompt { height: 1fr; border: none; padding: 0; background: $foreground 10%; }
-    HandOverDialog #hand-over-error { height: auto; min-height: 1; }
+    HandOverDialog #hand-over-error { height: auto; }
     """
 
-    def __init__(self, window_state: WindowState, line: AgentListEntry, plan: HandOverPlan, successor: str) -> None:
+    def __init__(
+        self, window_state: WindowState, line: AgentListEntry, plan: HandOverPlan, accounts: Sequence[str]
+    ) -> None:
         super().__init__(window_state)
-        self._line, self._plan, self._successor = line, plan, catalog.get_agent_definition(successor)
+        self._line, self._plan, self._opened_at = line, plan, monotonic()
+        self._targets = list_targets(window_state, line, accounts, plan.successors)
         self._slot, self._is_sending = f"{UNSENT_PROMPT}hand-over-{short_hash(plan.notes)}", False
+        self._choices = LineList(self._paint_target, id="accounts")
         self._field = TextBox(self.WHERE, tuple, id="hand-over-prompt")
 
     def compose(self) -> ComposeResult:
-        fresh = "a fresh " * (self._successor.key == self._line.agent.kind)
-        question = f"Hand {self._line.name} over to {fresh}{self._successor.name}?"
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content(question, "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content(f"Hand {self._line.caption} over to", "b"))
+            yield self._choices
             yield show.SanitizedTextWidget(id="hand-over-facts")
-            yield show.SanitizedTextWidget(show.make_sanitized_content("First prompt", "$faint"))
             yield self._field
             yield show.SanitizedTextWidget(id="hand-over-error")
-            yield KeyHintLine(self.WHERE)
+            yield KeyHintLine(KeyContext.ACCOUNT)
 
     def on_mount(self) -> None:
         draft = self.window_state.drafts.get(self._slot)
         self._field.set_text(show.sanitize_for_editing(draft.text if draft else self._plan.prompt))
+        self._choices.styles.height = len(self._targets)
+        first = next(at for at, target in enumerate(self._targets) if not target.is_current)
+        self._choices.set_line_keys([str(at) for at in range(len(self._targets))], first=str(first))
         self.on_resize()
 
+    @property
+    def _target(self) -> Target:
+        return self._targets[int(self._choices.selected_key or 0)]
+
+    @property
+    def active_context(self) -> KeyContext:
+        return self.WHERE if self.focused is self._field else KeyContext.ACCOUNT
+
+    def explain_why_action_unavailable(self, name: str) -> str:
+        if name == "open_editor" and not self._target.successor:
+            return "Another account continues the same conversation"
+        return super().explain_why_action_unavailable("send") if name in {"send", "accept"} else ""
+
+    def _paint_target(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
+        target = self._targets[int(key)]
+        return (
+            StyledTextSpan("▌ " if selected else "  ", "bar"),
+            StyledTextSpan(show.fit_to_width(show.sanitize(target.label), 22)),
+            StyledTextSpan(show.fit_to_width(f" {target.note}", width - 24), "dim"),
+        )
+
+    @on(LineList.Moved)
     def on_resize(self) -> None:
-        agent, successor, width = self._line.agent, self._successor, self.usable_width(_MAX_WIDTH)
+        width, self._field.visible = self.usable_width(_MAX_WIDTH), bool(self._target.successor)
+        lines = (
+            show.format_with_hanging_indent(*fact, width, _LABEL_CELLS, _MAX_FACT_LINES) for fact in self._list_facts()
+        )
+        self.set_widget_text("hand-over-facts", Content("\n").join(lines))
+
+    def _list_facts(self) -> tuple[tuple[str, str], ...]:
+        if account := self._target.account:
+            return (
+                ("Ends", "The agent and all it started, and runs it again. Text in its prompt is not kept."),
+                ("Kept", f"Its conversation, which is copied to {account}."),
+            )
+        agent, successor = self._line.agent, catalog.get_agent_definition(self._target.successor)
         queued = f", {show.pluralize(len(agent.queue.prompts), 'queued prompt')}" * bool(agent.queue.prompts)
         options = "Its options too." if successor.key == agent.kind else "Not its options or permission mode."
         first = catalog.get_agent_definition(agent.kind).name
-        facts = (
+        return (
             ("Sent", f"To {successor.vendor}: the task, the conversation without tool output, and the files it reads."),
-            (
-                "Ends",
-                f"{first} and all it started. Its conversation stays in the history.",
-            ),
+            ("Ends", f"{first} and all it started. Its conversation stays in the history."),
             ("Kept", f"The folder{queued} and your comments. {options}"),
         )
-        lines = (show.format_with_hanging_indent(*fact, width, _LABEL_CELLS, _MAX_FACT_LINES) for fact in facts)
-        self.set_widget_text("hand-over-facts", Content("\n").join(lines))
+
+    def should_show_key_hint(self, name: str) -> bool:
+        return name != "accept" or bool(self._target.successor)
+
+    async def key_enter(self) -> None:
+        if self.focused is self._choices:
+            await self.action_act("accept")
+
+    @on(LineList.Opened)
+    def action_accept(self) -> None:
+        """Edit the first prompt. An account has none, so move to it, unless the key may be part of stray text."""
+        if self._target.successor:
+            self.set_focus(self._field)
+        elif guards.is_too_soon_to_answer(self.window_state, self._opened_at):
+            self._show_error("This has only just appeared. Read it, then choose again")
+        else:
+            self.action_send()
 
     def action_send(self) -> None:
-        if not self._field.text.strip():
+        if self._target.account:
+            self.dismiss(self._target)
+        elif not self._field.text.strip():
             self._show_error("Write a first prompt")
         elif not self._is_sending:
             self._is_sending = True
@@ -87,7 +152,7 @@ class HandOverDialog(Dialog[None]):
 
     async def _hand_over(self, text: str) -> None:
         row = self._line.agent.row
-        command = HandOverWork(row.id if row else "", self._successor.key, text, self._plan.notes)
+        command = HandOverWork(row.id if row else "", self._target.successor, text, self._plan.notes)
         try:
             await self._keep_draft(text)
             outcome = await self.window_state.client.run_command(command)
@@ -105,6 +170,9 @@ class HandOverDialog(Dialog[None]):
     def _show_error(self, error: str) -> None:
         self.set_widget_text("hand-over-error", show.make_sanitized_content(error, "$error"))
 
+    def action_new_line(self) -> None:
+        self._field.start_own_action("new_line")
+
     def action_open_editor(self) -> None:
         async def edit() -> None:
             self._show_error(await self._field.edit_in_editor(self.window_state))
@@ -119,7 +187,7 @@ class HandOverDialog(Dialog[None]):
     async def _keep_draft(self, text: str) -> None:
         drafts = self.window_state.drafts
         if text.strip() not in {"", self._plan.prompt}:
-            draft = drafts.get_or_add_draft(Draft(self._slot, about=f"Hand-over of {self._line.name}"))
+            draft = drafts.get_or_add_draft(Draft(self._slot, about=f"Hand-over of {self._line.caption}"))
             draft.text = text
             await drafts.save(draft)
         elif unwanted := drafts.get(self._slot):

@@ -46,7 +46,7 @@ class TextAnswerDialog(Dialog[bool]):
         meaning = "Numbers like 1,3, or your own words" if request.several else request.words
         with Vertical(id="own"):
             yield show.SanitizedTextWidget(
-                show.make_sanitized_content(f"{self._line.name}: {request.title}", "b"), id="own-question"
+                show.make_sanitized_content(f"{self._line.caption}: {request.title}", "b"), id="own-question"
             )
             yield show.SanitizedTextWidget(
                 Content("\n").join(map(show.make_sanitized_content, (*options, f"{meaning}:"))), id="own-meaning"
@@ -107,7 +107,7 @@ class TextAnswerDialog(Dialog[bool]):
         self.dismiss(result=False)
 
     async def _save_draft(self, text: str, error: str = "") -> None:
-        drafts, about = self.window_state.drafts, f"Answer for {self._line.name}"
+        drafts, about = self.window_state.drafts, f"Answer for {self._line.caption}"
         draft = drafts.get_or_add_draft(make_draft_for_agent(self._line, self._slot, about))
         draft.text, draft.send_error = text, error or draft.send_error
         await (drafts.save(draft) if text else drafts.delete(draft))

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from textual import on
 from textual.content import Content
-from textual.events import Key
+from textual.events import Key, Resize
 from textual.widgets import Button
 
 from sot_tui.screens import actions
@@ -204,6 +204,7 @@ class YesNoDialog(Dialog[T]):
         super().update_key_hint_line()
         self.update_button_labels()
 
+    @on(Resize)
     def update_button_labels(self) -> None:
         """Show each button's key. If the buttons do not fit, drop their padding and the verb after "Yes".
 
@@ -217,8 +218,8 @@ class YesNoDialog(Dialog[T]):
         labels = {button: str(button.label) for button in row} | {one: one.format_label(short=False) for one in keyed}
         shown = [label for button, label in labels.items() if button.display]
         fits = sum(len(label) + _BUTTON_GAP_CELLS for label in shown) <= self.usable_width(self.MAX_WIDTH)
-        for button in row:
-            button.styles.line_pad = int(fits)
+        for other in row:
+            other.styles.line_pad = int(fits)
         for button in keyed:
             label = button.format_label(short=not fits)
             if len(button.key) == 1 and self.is_text_field_focused:

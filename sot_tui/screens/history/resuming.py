@@ -185,7 +185,9 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
     Return 1 to use a new worktree, 2 to replace the running agent, or 0 to cancel.
     """
     name = (
-        line.name if (line := screen.window_state.find_agent_list_entry(make_terminal_agent_id(row.id))) else row.label
+        line.caption
+        if (line := screen.window_state.find_agent_list_entry(make_terminal_agent_id(row.id)))
+        else row.label
     )
     options = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
@@ -194,7 +196,7 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
             f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted.",
         ),
     )[not can_branch :]
-    question = f"Agent {name} is already running in this folder"
+    question = f"{name} is already running in this folder"
     choice = await screen.push_screen_and_await_result(
         ChoiceDialog(
             screen.window_state,

@@ -16,23 +16,23 @@ from textual.message import Message
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import columns, entry_rows, layout
+from sot_tui.screens.list import accepted, entry_rows, headings, layout
 from sot_tui.screens.list.entry_text import EntryTextCache
 from sot_tui.screens.list.layout import AgentListRow, ListRowKind
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
 
-    from sot_tui.fleet.labels import AgentLabel
     from sot_tui.fleet.overview import AgentListEntry, SortKey
-    from sot_tui.screens.list.columns import EntryRowCounts
     from sot_tui.screens.window_state import WindowState
 
 HOLD_SECS = 3.0
 """How long entries keep their positions after the cursor or pointer has moved."""
 MARKING_HOLD_SECS = 60.0
 """The same while the user is marking agents. It is limited so that forgotten marks cannot keep a question down."""
+_STATE_CELLS = 20
+"""The room for a state and line counts, such as `passed +61 −18`."""
 _LINES = frozenset({ListRowKind.LINE, ListRowKind.FIRST, ListRowKind.SECOND})
 
 
@@ -54,10 +54,13 @@ class AgentList(LineList):
         self._ordered: list[AgentListRow] = []
         self._slots: list[AgentListRow] = []
         self._arranger, self._texts = layout.AgentListRowArranger(), EntryTextCache()
-        self._heights: dict[str, EntryRowCounts] = {}
+        self._heights: dict[str, int] = {}
         """The desired height of each entry that needs more than one row."""
-        self._labels: list[AgentLabel] = []
-        self._longest, self._any_title = 0, False
+        self._headings: dict[str, headings.Heading] = {}
+        self._headings_of: object = None
+        self._names: object = None
+        self._longest = self.wanted_width = 0
+        """The longest heading, and the width in which every title and its state would fit."""
         self._stepped_at = self._pointed_at = self._marking_at = float("-inf")
 
     def set_entries(self, lines: Mapping[str, AgentListEntry], first: str = "") -> None:
@@ -66,24 +69,35 @@ class AgentList(LineList):
         self._lines = lines
         previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= held_places
-        if previous != self._sort_keys:
+        names = [(line.label, line.project, line.follows, line.mark.pinned) for line in lines.values()]
+        has_changed = previous != self._sort_keys or names != self._names
+        if has_changed:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
+            if any(line.follows for line in lines.values()):
+                order = headings.put_followers_below(order, lines, self._sort_keys)
+            self._names, self._headings_of = names, None
             self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
-        if (labels := [line.label for line in lines.values()]) != self._labels:
-            self._labels, self._any_title = labels, any(label.title for label in labels)
-            self._longest = max((show.cell_width(label.name_and_title) for label in labels), default=0)
+            self._update_headings()
+            longest = max((show.cell_width(line.label.title) for line in lines.values()), default=0)
+            self.wanted_width = longest and longest + entry_rows.MARGIN_CELLS + _STATE_CELLS
         self._arranger.uncounted = self._window_state.fleet.operator
         was_held, self._arranger.held = self._arranger.held, self._find_entries_held_in_old_section()
         old_positions = self._layout_snapshot
         self.set_line_keys([slot.key for slot in self._ordered], first)
-        if (
-            previous != self._sort_keys
-            or was_held != self._arranger.held
-            or self._measure_multi_row_entries() != self._heights
-        ):
+        if has_changed or was_held != self._arranger.held or self._measure_multi_row_entries() != self._heights:
             self._scroll_to_selection()
             self._remember_previous_line_positions(old_positions)
             self.repaint()
+
+    def _update_headings(self) -> None:
+        if self._headings_of == self.size.width:
+            return
+        self._headings_of = self.size.width
+        projects = headings.name_projects(self._window_state.all_agents.entries.values())
+        lines = [(slot.section, self._lines[slot.key]) for slot in self._ordered]
+        self._headings = headings.build_headings(lines, projects, self.size.width - entry_rows.MARGIN_CELLS)
+        self._ordered = [slot._replace(text=self._headings[slot.key].group) for slot in self._ordered]
+        self._longest = max((heading.width for heading in self._headings.values()), default=0)
 
     @property
     def entry_under_cursor(self) -> AgentListEntry | None:
@@ -142,13 +156,13 @@ class AgentList(LineList):
         """Do nothing. The agent list always fits its area, so it has no scrollable height to update."""
 
     def _scroll_to_selection(self) -> None:
-        narrow = self.size.width < layout.BELOW_FROM
+        self._update_headings()
         heights = self._heights = self._measure_multi_row_entries()
-        lines = [slot._replace(rows=sum(heights[slot.key])) if slot.key in heights else slot for slot in self._ordered]
-        self._slots = self._arranger.arrange_rows(lines, self.size.height, self.selected_key, narrow=narrow)
+        lines = [slot._replace(rows=heights[slot.key]) if slot.key in heights else slot for slot in self._ordered]
+        self._slots = self._arranger.arrange_rows(lines, self.size.height, self.selected_key)
         self._layout_snapshot = self._snapshot_line_positions()
 
-    def _measure_multi_row_entries(self) -> dict[str, EntryRowCounts]:
+    def _measure_multi_row_entries(self) -> dict[str, int]:
         """Return the heights of the entries that need more than one row."""
         if len(self._lines) >= self.size.height:
             return {}
@@ -156,10 +170,9 @@ class AgentList(LineList):
             return self._heights
         width, heights = self.size.width, {}
         for key, line in self._lines.items():
-            if line.label.title or line.why:
-                text = self._texts.get(self._window_state.machine_state_for_entry(line), line, width)
-                if height := entry_rows.count_rows_needed_for_entry(line, text, width):
-                    heights[key] = height
+            text = self._texts.get(self._window_state.machine_state_for_entry(line), line)
+            if (height := entry_rows.count_rows_needed_for_entry(line, text, self._headings[key], width)) > 1:
+                heights[key] = height
         return heights
 
     def _list_row_at(self, row: int) -> AgentListRow:
@@ -169,46 +182,23 @@ class AgentList(LineList):
         slot = self._list_row_at(row)
         if slot.kind not in _LINES or slot.key not in self._lines:
             text = show.fit_to_width(f"{'   ' if slot.kind is ListRowKind.FOLD else ' '}{slot.text}", width)
-            return None, (StyledTextSpan(text, "blocked" if slot.section is AgentListSection.NEEDS else "dim"),)
+            is_need = slot.kind is ListRowKind.FOLD and slot.section is AgentListSection.NEEDS
+            return None, (StyledTextSpan(text, "blocked" if is_need else "dim"),)
         line = self._lines[slot.key]
         machine = self._window_state.machine_state_for_entry(line)
         appearance = entry_rows.EntryAppearance(
             line,
-            self._texts.get(machine, line, width),
-            self._format_entry_name(row - slot.part, line),
-            self._heights.get(slot.key),
+            self._texts.get(machine, line),
+            self._headings[slot.key],
             slot.key == self.selected_key and self.has_focus,
-            line.identity in self._window_state.marked,
+            line.identity in self._window_state.marked or accepted.is_accepted(self._window_state, line),
             width,
-            columns.compute_shared_heading_width(self._longest, width - 1, titled=self._any_title),
+            self._longest,
         )
         pieces = entry_rows.render_entry_row(appearance, slot)
         if machine.outage or machine.fleet.registry.reading is RegistryReadStatus.UNREADABLE:  # the last known state
             pieces = tuple(StyledTextSpan(piece.text, "dim") for piece in pieces)
         return slot.key, pieces
-
-    def _format_entry_name(self, row: int, line: AgentListEntry) -> str:
-        """Return the name to show for an entry. An unmarked worktree below its repository reads `├ branch`."""
-        branch = line.name.partition("/")[2]
-        if not branch or self._list_row_at(row).section is AgentListSection.NEEDS:
-            return line.name
-
-        def iter_entries(rows: range) -> Iterator[AgentListEntry | None]:
-            """Yield each entry in these rows, and None for any other row."""
-            for slot in map(self._list_row_at, rows):
-                if slot.kind is not ListRowKind.SECOND:
-                    yield self._lines.get(slot.key) if slot.kind in _LINES else None
-
-        def is_branch_entry_in_same_repo(other: AgentListEntry | None) -> bool:
-            return other is not None and "/" in other.name and other.repository_key == line.repository_key
-
-        parent = next(
-            other for other in iter_entries(range(row - 1, -2, -1)) if not is_branch_entry_in_same_repo(other)
-        )
-        if parent is None or not line.is_worktree_or_shell_of(parent) or line.identity in self._window_state.marked:
-            return line.name
-        below = next(iter_entries(range(row + 1, len(self._slots) + 1)))
-        return f"{'├' if is_branch_entry_in_same_repo(below) else '└'} {branch}"
 
     # -- keyboard and mouse --------------------------------------------------------------------------------------------
 

@@ -109,11 +109,11 @@ class QuestionAnswerer:
             )
         if line.state is State.STALE and line.agent.mailed_questions:
             return (
-                f"{line.name} is offline and cannot get an answer. Press {key_label_for('snooze')} to snooze "
+                f"{line.caption} is offline and cannot get an answer. Press {key_label_for('snooze')} to snooze "
                 f"it, or {key_label_for('end')} to remove it"
             )
         if line.state is not State.BLOCKED:
-            return f"{line.name} is not asking anything"
+            return f"{line.caption} is not asking anything"
         by_mail = line.agent.status(now).fact == "question" and asked.question is None
         if not asked.is_reported and (by_mail or line.agent.row is None):
             return wording.explain_how_to_answer_question(line, now)
@@ -225,7 +225,7 @@ class QuestionAnswerer:
 
         window_state, opened_at = self._window_state.machine_state_for_entry(line), monotonic()
         text = answer.confirmation
-        title, verb, effect = text.question.format(line.name), text.verb, text.effect
+        title, verb, effect = text.question.format(line.caption), text.verb, text.effect
         about = question.request.title or wording.format_agent_summary(window_state.fleet, line, window_state.now())
         facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
         dialog = ConfirmDialog(window_state, title, facts, Dangerous(verb))

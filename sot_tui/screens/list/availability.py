@@ -97,11 +97,13 @@ class ActionAvailability:
         selection, line = self._selection, self._selection.selected_entry
         if self.list_planned_targets(name) and not selection.selected_agent_machine_state.outage:
             return ""
+        if name == "merge" and selection.entries_to_merge:
+            return ""
         if name in {"move_up", "move_down"}:
             return "Select a planned task first"
         is_about_line = name in _NEED_LINE - {"mark"} and not (name in _FOR_MARKED and selection.marked_entries)
         if line and line.agent.planned and is_about_line and not selection.selected_agent_machine_state.outage:
-            return planned.explain_not_started(line.name)
+            return planned.explain_not_started(line.caption)
         return self._why_unavailable_for_agents(name)
 
     def _why_unavailable_for_agents(self, name: str) -> str:
@@ -160,11 +162,11 @@ class ActionAvailability:
         machine = self._selection.selected_agent_machine_state.local_machine_state.machine_state_for_entry(line)
         fleet, agent = machine.fleet, line.agent
         if machine.outage:
-            return f"{line.name}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
+            return f"{line.caption}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
         if fleet.stance is not EngineRole.HOST:
-            return f"{line.name}: {fleet.stance_why}"
+            return f"{line.caption}: {fleet.stance_why}"
         if agent.planned:
-            return f"{line.name} has not started; remove planned tasks on their own"
+            return f"{line.caption} has not started; remove planned tasks on their own"
         if agent.row or (agent.is_registered and not agent.is_live(machine.now())):
             return ""
         return wording.describe_where_agent_runs(line)
@@ -200,11 +202,11 @@ class ActionAvailability:
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
         if name == "queue":
-            return "" if agent.queue.prompts else f"No prompts are queued for {line.name}"
+            return "" if agent.queue.prompts else f"No prompts are queued for {line.caption}"
         if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not can_write_to(line)):
-            return f"{line.name} cannot get messages until it runs sot-tui join"
+            return f"{line.caption} cannot get messages until it runs sot-tui join"
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
-            return f"{line.name} has no finished work to mark as seen"
+            return f"{line.caption} has no finished work to mark as seen"
         if name == "snooze" and agent.status(now).has_usage_limit_reset(now):
             return f"Its limit has reset. Press {key_label_for('continue_agents')} to continue"
         if name == "snooze" and not get_attention_item_ignoring_snooze(fleet, agent, now):
@@ -212,13 +214,16 @@ class ActionAvailability:
                 f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
             )
         if name in {"shell", "changes", "feedback", "review"} and not (agent.is_local and (agent.root or agent.row)):
-            return f"{line.name} has no folder on this machine"
+            return f"{line.caption} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.address) else ""
 
     def _why_terminal_action_unavailable(self, name: str, line: AgentListEntry) -> str:
         agent, row = line.agent, line.agent.row
-        if name == "switch_view" and not transcript_for_agent(self._selection.selected_agent_machine_state, line):
-            return f"{line.name} has no conversation to show"
+        has_other_view = transcript_for_agent(self._selection.selected_agent_machine_state, line) or (
+            row and line.has_result
+        )
+        if name == "switch_view" and not has_other_view:
+            return f"{line.caption} has no conversation to show"
         if row is None:
             is_possible = (
                 (name == "type" and self._selection.selected_external_session)
@@ -229,9 +234,9 @@ class ActionAvailability:
             explain = wording.explain_how_to_end_external_agent if name == "end" else wording.describe_where_agent_runs
             return "" if is_possible else explain(line)
         if name == "run_again" and not agent.ended:
-            return f"{line.name} is still running"
+            return f"{line.caption} is still running"
         return (
-            f"{line.name} has ended. Press {key_label_for('run_again')} to run it again"
+            f"{line.caption} has ended. Press {key_label_for('run_again')} to run it again"
             if name == "type" and agent.ended
             else ""
         )
@@ -271,9 +276,10 @@ class ActionAvailability:
                 return bool(check and check.needs_a_look) or (line is not None and line.why is AttentionReason.FEEDBACK)
             case "changes" | "merge":
                 fleet = window_state.machine_state_for_entry(line).fleet
+                has_marks = name == "merge" and bool(self._selection.entries_to_merge)
                 git = status_text.find_git_status(fleet, line)
                 pull = line and line.agent.pull_request.pull
-                return bool(git and (git.top if name == "changes" else git.can_merge or pull))
+                return has_marks or bool(git and (git.top if name == "changes" else git.can_merge or pull))
             case "continue_agents" if not (
                 line and wording.was_agent_turn_interrupted(window_state.fleet, line, window_state.now())
             ):
@@ -295,6 +301,13 @@ class ActionAvailability:
             return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
         return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *EVERYDAY_ACTIONS)
 
+    def _label_merge_key(self) -> str:
+        selection = self._selection
+        if count := len(selection.entries_to_merge):
+            return f"merge {count}"
+        git = status_text.find_git_status(selection.selected_agent_machine_state.fleet, selection.selected_entry)
+        return "commit" if status_text.would_merge_only_commit(git) else "merge"
+
     def get_key_hint_label(self, action: UserAction) -> str:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""
         if self.list_planned_targets(action.name):
@@ -307,12 +320,15 @@ class ActionAvailability:
             and self._selection.selected_entry.state in {State.ENDED, State.STALE}
         ):
             return "remove"
+        if action.name == "merge":
+            return self._label_merge_key()
         if action.name in {"open", "type"} and self._selection.selected_external_session:
             return "go to pane"
         if action.name == "feedback" and (line := self._selection.selected_entry):
             return action.label if line.why is AttentionReason.FEEDBACK else "check"
-        if action.name == "switch_view" and self._pane.shows_conversation:
-            return "terminal"
+        if action.name == "switch_view" and (self._pane.shows_conversation or self._pane.shows_result):
+            line = self._selection.selected_entry
+            return "result" if line and line.has_result and self._pane.shows_conversation else "terminal"
         words = self._answerer.free_text_key_hint_label
         if action.name == "reply" and not replying.list_agents_to_prompt(
             self._selection,

@@ -65,6 +65,13 @@ class _AgentToEnd(NamedTuple):
         terminal = self.terminal
         return terminal is not None and any(other.beside == terminal.id for other in self.machine.fleet.rows.values())
 
+    @property
+    def has_nothing_to_lose(self) -> bool:
+        """Whether it is an ended agent that leaves only its conversation, which stays in the history."""
+        agent = self.entry.agent
+        has_more = self.own_worktree or self.has_shell_open_beside_agent or agent.queue.prompts or agent.mail.unread
+        return bool(self.terminal and self.terminal.is_agent) and not (self.is_running or self.entry.why or has_more)
+
 
 def _build_agent_to_end(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
     machine = window_state.machine_state_for_entry(entry)
@@ -96,7 +103,7 @@ async def end_agents(
     if agents[1:]:
         subject, facts = f"{len(agents)} marked agents", _describe_ending_several_agents(agents)
     else:
-        subject, facts = agents[0].entry.label.name_and_title, _describe_ending_one_agent(agents[0], discard)
+        subject, facts = agents[0].entry.caption, _describe_ending_one_agent(agents[0], discard)
     dialog = ConfirmDialog(
         window_state,
         f"{verbs[0]} {subject}?",
@@ -104,7 +111,9 @@ async def end_agents(
         *verbs,
         offers_discard=can_discard,
     )
-    choice = await screen.push_screen_and_await_result(dialog)
+    choice = (
+        1 if len(entries) == 1 and agents[0].has_nothing_to_lose else await screen.push_screen_and_await_result(dialog)
+    )
     if worktree and discard and choice == DISCARD:
         await _discard_work(window_state, agents[0], DiscardWorktree(worktree.top, discard.ignored))
     elif choice:
@@ -134,7 +143,7 @@ def _describe_discarding(discard: DiscardPreview) -> list[tuple[str, str]]:
 
 async def _discard_work(window_state: WindowState, agent: _AgentToEnd, command: DiscardWorktree) -> None:
     """Remove an agent, and then its worktree and branch."""
-    name = agent.entry.name
+    name = agent.entry.caption
     outcome = await _end_agent(agent, remove=True)
     if outcome.good:
         window_state.marked.discard(agent.entry.identity)
@@ -157,10 +166,10 @@ async def _end_agents_and_show_result(
         outcomes = await asyncio.gather(*(_end_agent(agent, remove=remove) for agent in group))
         for agent, outcome in zip(group, outcomes, strict=True):
             if outcome.good:
-                ended.append(agent.entry.name)
+                ended.append(agent.entry.caption)
                 window_state.marked.discard(agent.entry.identity)
             else:
-                errors.append(f"{agent.entry.name}: {outcome.sentence}" if agents[1:] else outcome.sentence)
+                errors.append(f"{agent.entry.caption}: {outcome.sentence}" if agents[1:] else outcome.sentence)
     done = f"{'Removed' if remove else 'Ended'} {f'{len(ended)} agents' if ended[1:] else ''.join(ended)}"
     if errors:
         window_state.show_error(". ".join([done] * bool(ended) + errors))
@@ -234,7 +243,7 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
         facts.append(
             (
                 "" if number else "Agents",
-                f"{agent.entry.label.name_and_title} ({', '.join(filter(None, (state, *branch)))})",
+                f"{agent.entry.caption} ({', '.join(filter(None, (state, *branch)))})",
             )
         )
     return facts

@@ -11,13 +11,15 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import MailCountStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
-from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary
-from sot_tui.screens.list import layout, wording
+from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, is_told_by_check
+from sot_tui.screens.list import wording
 from sot_tui.screens.merging import progress_text
 from sot_tui.screens.prompts.wording import format_queued_prompt_count
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
@@ -27,13 +29,15 @@ _LONG_SECS = 3600
 
 
 class EntryText(NamedTuple):
-    """The sanitised text that follows an agent's name in the list."""
+    """The sanitised text that follows an agent's title in the list."""
 
     summary: str
     diff_stat: tuple[StyledTextSpan, ...]
     """The pull request's number, and the numbers of added and removed lines."""
-    tail: tuple[StyledTextSpan, ...]
-    """Queued prompts, unread messages and age, as far as they fit."""
+    states: tuple[tuple[StyledTextSpan, ...], ...]
+    """Its check, merge, review, queue and messages: in full, in short, and as a sign."""
+    age: tuple[StyledTextSpan, ...]
+    is_age_notable: bool
 
 
 class EntryTextCache:
@@ -46,7 +50,7 @@ class EntryTextCache:
         self._second = 0
         self._texts: dict[str, tuple[object, EntryText]] = {}
 
-    def get(self, machine: WindowState, line: AgentListEntry, list_width: int) -> EntryText:
+    def get(self, machine: WindowState, line: AgentListEntry) -> EntryText:
         """Return the text of an agent's list entry, computing it only if the cached text is out of date."""
         if (second := int(machine.local_machine_time())) != self._second:
             self._second, self._texts = second, {}
@@ -56,44 +60,52 @@ class EntryTextCache:
             status_text.find_git_status(machine.fleet, line),
             machine.answered.get(line.agent.id),
             machine.outage,
-            list_width,
         )
         cached = self._texts.get(line.identity)
         if cached is None or cached[0] != inputs:
-            cached = self._texts[line.identity] = inputs, collect_entry_text(machine, line, list_width)
+            cached = self._texts[line.identity] = inputs, collect_entry_text(machine, line)
         return cached[1]
 
 
-def collect_entry_text(machine: WindowState, line: AgentListEntry, list_width: int) -> EntryText:
+def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
     """Return the current text of an agent that runs on `machine`."""
     fleet, now = machine.fleet, machine.now()
     answered = machine.get_time_user_answered_agent(line.agent) is not None
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
-    summary = show.sanitize(
-        merge or format_check_summary(line, now) or wording.format_agent_summary(fleet, line, now, answered=answered)
-    )
+    summary = merge or format_check_summary(line, now)
+    if not summary and not is_told_by_check(line, now):
+        summary = wording.format_agent_summary(fleet, line, now, answered=answered)
+    summary = show.sanitize(summary)
     git = status_text.find_git_status(fleet, line)
     if git and git.is_merged and not merge and line.state in {State.DONE, State.IDLE, State.ENDED, State.STALE}:
         summary = f"Merged · {summary}" if line.why else f"Merged into {show.sanitize(git.base)}"
     diff_stat = [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
     if machine.outage:
-        tail = [
-            StyledTextSpan(f" as of {show.format_age(machine.outage.since, machine.local_machine_time())} ago", "dim")
-        ]
-    else:
-        tail = _format_message_counts_and_age(fleet, line, now, list_width)
-    return EntryText(summary, tuple(diff_stat), tuple(tail))
+        stale = StyledTextSpan(
+            f" as of {show.format_age(machine.outage.since, machine.local_machine_time())} ago", "dim"
+        )
+        return EntryText(summary, tuple(diff_stat), ((stale,),) * 3, (), is_age_notable=False)
+    long, short = (tuple(_format_states(fleet, line, now, narrow=narrow)) for narrow in (False, True))
+    since = build_display_status(fleet, line.agent, now).since
+    age = () if since is None else (StyledTextSpan(f" {show.format_age(since, now):>3}", "dim"),)
+    is_long = since is not None and line.sort_key[0] is AgentListSection.WORKING and now - since >= _LONG_SECS
+    is_notable = is_long or (line.why is not None and not line.has_result)
+    return EntryText(summary, tuple(diff_stat), (long, short, _reduce_to_sign(short)), age, is_notable)
 
 
-def _format_message_counts_and_age(
-    fleet: Fleet, line: AgentListEntry, now: float, list_width: int
-) -> list[StyledTextSpan]:
-    narrow = list_width < layout.BELOW_FROM
-    mail, since = line.agent.mail, build_display_status(fleet, line.agent, now).since
+def _reduce_to_sign(states: Sequence[StyledTextSpan]) -> tuple[StyledTextSpan, ...]:
+    styles = {state.part for state in states}
+    if styles & {"warn", "removed", "strong"}:
+        return (StyledTextSpan(" !", "warn"),)
+    return (StyledTextSpan(" ok", "done"),) if "done" in styles else ()
+
+
+def _format_states(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool) -> list[StyledTextSpan]:
+    mail = line.agent.mail
     context = usage.format_context_usage_if_high(line.agent.session, short=narrow)
     tail = [StyledTextSpan(context, "strong")] if context else []
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
-    tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, list_width)
+    tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line)
     tail += [] if badge else format_check_badge(line, now, narrow=narrow)
     if fleet.hand_overs and line.agent.workspace_id in fleet.hand_overs:
         tail.append(StyledTextSpan(" handing over", "second"))
@@ -108,7 +120,4 @@ def _format_message_counts_and_age(
         tail.append(StyledTextSpan(" !" if narrow else " inbox unreadable", "warn"))
     elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:
         tail.append(StyledTextSpan(f" {mail.unread:,}{'?' * (mail.trust is MailCountStatus.BUSY)} unread", "dim"))
-    long = since is not None and line.sort_key[0] is AgentListSection.WORKING and now - since >= _LONG_SECS
-    if since is not None and (line.why or long or not narrow):
-        tail.append(StyledTextSpan(f" {show.format_age(since, now):>3}", "dim"))
     return tail

@@ -31,7 +31,9 @@ _MIN_TERMINAL_SIZE = (20, 5)
 _SCROLLED_ROWS = 3
 MAX_SUMMARY_ROWS = 3
 """The maximum number of rows for a need's summary."""
-_ROW_LIMITS = ((5, 3, 3), (4, 2, 2), (4, 2, 1), (2, 2, 1))
+_TEXT_PANE_CELLS = 56
+"""The width that a pane without a terminal keeps."""
+_ROW_LIMITS = ((4, 2, 2), (4, 2, 1), (2, 2, 1))
 """Maximum rows per entry in each section while groups are separated by blank rows. The most generous comes first."""
 
 
@@ -53,6 +55,11 @@ class ListAndPaneLayout(NamedTuple):
         """
         is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
+
+    def with_wider_list(self, wanted: int, width: int, *, shows_terminal: bool) -> ListAndPaneLayout:
+        """Give the list up to `wanted` cells. Beside a terminal it takes no more than in the narrowest window."""
+        limit = min((BESIDE_FROM if shows_terminal else width) - 2 - _TEXT_PANE_CELLS, width * 3 // 5)
+        return self._replace(list_cells=max(self.list_cells, min(wanted, limit))) if self.kind == "beside" else self
 
     def with_room_for_edit(self, rows: int, height: int) -> ListAndPaneLayout:
         """Shrink a short window's list, if an edit of `rows` rows then fits in the `height` that they share."""
@@ -90,6 +97,7 @@ class ListRowKind(Enum):
 
     EMPTY = auto()
     HEADING = auto()
+    PROJECT = auto()
     LINE = auto()
     FIRST = auto()
     SECOND = auto()
@@ -105,6 +113,7 @@ class AgentListRow(NamedTuple):
     key: str = ""
     """The key of the row's entry. For a collapsed group, that of the nearest hidden entry."""
     text: str = ""
+    """A heading's words. For an entry, the project to name above it."""
     rows: int = 1
     """The number of rows that the entry wants or, once arranged, has."""
     part: int = 0
@@ -112,6 +121,9 @@ class AgentListRow(NamedTuple):
 
 
 EMPTY = AgentListRow(ListRowKind.EMPTY)
+_HEADINGS = (ListRowKind.HEADING, ListRowKind.PROJECT)
+_LIMIT_INDEX = {AgentListSection.NEEDS: 0, AgentListSection.WORKING: 1}
+"""A section's place in `_ROW_LIMITS`. The others share the last."""
 
 
 def _find_tallest_layout_that_fits(sections: Sequence[list[AgentListRow]], height: int) -> list[AgentListRow]:
@@ -119,11 +131,11 @@ def _find_tallest_layout_that_fits(sections: Sequence[list[AgentListRow]], heigh
     for limits in _ROW_LIMITS:
         if len(slots := _flatten_sections_with_row_limits(sections, limits, spaced=True)) < height:
             return slots
-    needs, working, *rest = sections
+    needs, unmerged, working, *rest = sections
     if any(line.rows > 1 for line in working):
         groups = (
             _flatten_sections_with_row_limits([needs], [2], spaced=False),
-            _flatten_sections_with_row_limits([working, *rest], [2, 1], spaced=False),
+            _flatten_sections_with_row_limits([unmerged, working, *rest], [2, 2, 1], spaced=False),
         )
         if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
             return slots
@@ -139,11 +151,15 @@ def _flatten_sections_with_row_limits(
     sections: Sequence[list[AgentListRow]], limits: Sequence[int], *, spaced: bool
 ) -> list[AgentListRow]:
     slots: list[AgentListRow] = []
-    for index, section in enumerate(sections):
-        limit = limits[min(index, len(limits) - 1)]  # planned tasks and inactive agents share the last
+    for section in sections:
         for at, line in enumerate(section):
-            rows = min(line.rows, limit)
-            if spaced and (at == 0 or (line.section is AgentListSection.NEEDS and max(rows, slots[-1].rows) > 1)):
+            rows = min(line.rows, limits[_LIMIT_INDEX.get(line.section, -1)])
+            is_apart = at == 0 or (
+                slots[-1].kind not in _HEADINGS
+                and line.section is AgentListSection.NEEDS
+                and (max(rows, slots[-1].rows) > 1 or line.kind is ListRowKind.PROJECT)
+            )
+            if spaced and is_apart:
                 slots.append(EMPTY)
             slots.append(line._replace(kind=ListRowKind.FIRST if rows > 1 else line.kind, rows=rows))
             slots += (line._replace(kind=ListRowKind.SECOND, rows=rows, part=part) for part in range(1, rows))
@@ -160,17 +176,13 @@ class AgentListRowArranger:
         self.held: frozenset[str] = frozenset()
         """The keys of the entries that stay in their old section while the user marks agents."""
 
-    def arrange_rows(
-        self, lines: Sequence[AgentListRow], height: int, selected: str | None, *, narrow: bool
-    ) -> list[AgentListRow]:
+    def arrange_rows(self, lines: Sequence[AgentListRow], height: int, selected: str | None) -> list[AgentListRow]:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
-        needs, *others = ([line for line in lines if line.section is section] for section in AgentListSection)
-        for part in others:
-            if heading := self._format_heading(part):
-                part.insert(0, AgentListRow(ListRowKind.HEADING, part[0].section, text=heading))
+        needs, *others = (
+            self._add_headings([line for line in lines if line.section is one]) for one in AgentListSection
+        )
         rest = [line for part in others for line in part]
         if len(needs) + len(rest) <= height:
-            needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
             return _find_tallest_layout_that_fits((needs, *others), height)
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
@@ -178,6 +190,16 @@ class AgentListRowArranger:
         self._tops["needs"] = 0
         pinned = self._choose_visible_rows("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
         return pinned + self._choose_visible_rows("rest", rest, height - len(pinned), selected)
+
+    def _add_headings(self, lines: Sequence[AgentListRow]) -> list[AgentListRow]:
+        rows = []
+        if lines and lines[0].section is not AgentListSection.NEEDS and (text := self._format_heading(lines)):
+            rows.append(AgentListRow(ListRowKind.HEADING, lines[0].section, text=text))
+        for line in lines:
+            if line.text:
+                rows.append(AgentListRow(ListRowKind.PROJECT, line.section, text=line.text))
+            rows.append(line)
+        return rows
 
     def _format_heading(self, lines: Sequence[AgentListRow]) -> str:
         """Count a section's agents, as in "2 working". Those that no longer belong in it are counted separately."""
@@ -191,7 +213,7 @@ class AgentListRowArranger:
     ) -> list[AgentListRow]:
         if len(slots) <= room or room <= 0:
             return slots[: max(0, room)]
-        at = next((at for at, slot in enumerate(slots) if slot.key == selected), 0)
+        at = next((at for at, slot in enumerate(slots) if slot.key and slot.key == selected), 0)
         if room < _SCROLLED_ROWS and selected is not None:
             return slots[at : at + room]
         top = self._tops[part] = max(0, min(max(self._tops[part], at - room + 2), at - 1, len(slots) - room))
@@ -199,9 +221,7 @@ class AgentListRowArranger:
         if top:
             shown[0] = self._build_hidden_entry_count_row(slots[top::-1], "↑")
         if top + room < len(slots):
-            last = (
-                room - 1 - (room > 1 and shown[-2].kind is ListRowKind.HEADING)
-            )  # never show a heading without an entry
+            last = room - 1 - (room > 1 and shown[-2].kind in _HEADINGS)  # never show a heading without an entry
             shown[last:] = [self._build_hidden_entry_count_row(slots[top + last :], "↓")]
         return shown
 

@@ -50,7 +50,7 @@ async def open_shell(
 async def restart_ended_agent(
     screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]
 ) -> None:
-    """Restart an agent that has ended, once the user has confirmed its command.
+    """Restart an agent that has ended. Any other command may do anything, so the user confirms it first.
 
     `size` is called afterwards for the terminal size, because the window may be resized during the confirmation.
     """
@@ -63,10 +63,11 @@ async def restart_ended_agent(
             ("Last run", wording.describe_how_agent_exited(row)),
         )
         if command.fault:
-            window_state.show_error(f"{line.name}: {command.fault}")
-        elif await screen.push_screen_and_await_result(
-            ConfirmDialog(window_state, f"Run {line.name} again?", facts, "Run", focus_confirm=True)
-        ):
+            window_state.show_error(f"{line.caption}: {command.fault}")
+            return
+        dialog = ConfirmDialog(window_state, f"Run {line.caption} again?", facts, "Run", focus_confirm=True)
+        choice: int = 1 if row.is_agent else await screen.push_screen_and_await_result(dialog)
+        if choice:
             window_state.show_success_or_error(
-                await window_state.client.run_command(ResumeRow(row.id, size())), f"{line.name} is running again"
+                await window_state.client.run_command(ResumeRow(row.id, size())), f"{line.caption} is running again"
             )

@@ -15,7 +15,6 @@ from sot_tui.fleet.status.stopped_agents import (
 )
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.dialogs.account import SUCCESSOR, AccountPicker
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.hand_over import HandOverDialog
 from sot_tui.screens.list import wording
@@ -24,6 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.dialogs.account import Target
     from sot_tui.screens.window_state import WindowState
 
 
@@ -47,7 +47,7 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
     if line and (has_failed or wording.was_agent_turn_interrupted(window_state.fleet, line, now)):
         window_state.show_success_or_error(
             await window_state.client.run_command(ContinueStoppedAgents(only=only)),
-            f"Told {line.name} to continue",
+            f"Told {line.caption} to continue",
         )
     elif interrupted := list_local_interrupted_agents(window_state.fleet, now):
         ready = [agent for agent in limited if agent.status(now).until <= now]
@@ -102,11 +102,8 @@ async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, i
     accounts = listed if len(listed) > 1 and line.agent.workspace_id not in machine.fleet.hand_overs else ()
 
     async def choose() -> None:
-        choice = await screen.push_screen_and_await_result(AccountPicker(machine, line, accounts, plan.successors))
-        if choice.startswith(SUCCESSOR):
-            screen.app.push_screen(HandOverDialog(machine, line, plan, choice.removeprefix(SUCCESSOR)))
-        elif choice:
-            await _move_agents_to_account(screen, line, identity, choice)
+        if target := await screen.push_screen_and_await_result(HandOverDialog(machine, line, plan, accounts)):
+            await _move_agents_to_account(screen, line, identity, target)
 
     if accounts or plan.successors:  # use a second worker, because keys wait for this one and a move is slow
         screen.start_worker(choose)
@@ -114,29 +111,24 @@ async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, i
         machine.show_error(plan.fault or "No agent is installed that could take over")
 
 
-async def _move_agents_to_account(screen: BaseScreen[None], line: AgentListEntry, identity: str, account: str) -> None:
+async def _move_agents_to_account(
+    screen: BaseScreen[None], line: AgentListEntry, identity: str, target: Target
+) -> None:
     """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
     window_state = screen.window_state.machine_state_for_entry(line)
     line = window_state.find_agent_list_entry(identity) or line  # a session may have joined in its terminal meanwhile
     agents = (line.agent, *list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
     rows = [agent.row.id for agent in agents if agent.row]
-    facts = (
-        ("Restart", "Stops the agent and all it started, and runs it again. Text in its prompt is not kept."),
-        ("Kept", f"Its conversation, which is copied to {account}."),
+    # Each is checked when its turn comes: one that has continued meanwhile must not be stopped.
+    due = (
+        key for key in rows if key == rows[0] or (target.moves_all and _is_stopped_by_usage_limit(window_state, key))
     )
-    move_all = f"Move all {len(rows)}" if rows[1:] else ""
-    if choice := await screen.push_screen_and_await_result(
-        ConfirmDialog(window_state, f"Move {line.name} to {account}?", facts, "Move", move_all)
-    ):
-        # Each is checked when its turn comes: one that has continued meanwhile must not be stopped.
-        due = (key for key in rows if key == rows[0] or (choice != 1 and _is_stopped_by_usage_limit(window_state, key)))
-        for count, key in enumerate(due, 1):
-            outcome = await window_state.client.run_command(ChangeAccount(key, account))
-            window_state.show_success_or_error(
-                outcome, f"Moved {f'{count} agents' if count > 1 else line.name} to the account {account}"
-            )
-            if not outcome.good:
-                break
+    for count, key in enumerate(due, 1):
+        outcome = await window_state.client.run_command(ChangeAccount(key, target.account))
+        moved = f"{count} agents" if count > 1 else line.caption
+        window_state.show_success_or_error(outcome, f"Moved {moved} to the account {target.account}")
+        if not outcome.good:
+            break
 
 
 def _is_stopped_by_usage_limit(window_state: WindowState, row: str) -> bool:

@@ -98,6 +98,24 @@ class AgentListScreenLayout:
         if folder and previous != self._selected_folder:
             self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))
 
+    def _widen_list_if_pane_needs_less(
+        self, shape: layout.ListAndPaneLayout, line: AgentListEntry | None
+    ) -> layout.ListAndPaneLayout:
+        """Give titles the room that only a terminal needs.
+
+        In a list that is mostly tasks, a terminal is cut until the user enters it, so that the width does not jump.
+        """
+        wanted, shows_result = self._selection.lines.wanted_width, self.pane.would_show_result(line)
+        shape = shape._replace(panel=shape.panel and not shows_result)  # it would list the files again
+        if line is None or self.pane.is_entered or wanted <= shape.list_cells:
+            return shape
+        shows_terminal = line.agent.row is not None and not shows_result
+        entries = self._window_state.all_agents.entries.values()
+        terminals = sum(entry.agent.row is not None and not entry.has_result for entry in entries)
+        if shows_terminal and terminals >= sum(bool(entry.has_result or entry.agent.planned) for entry in entries):
+            return shape
+        return shape.with_wider_list(wanted, self._screen.app.size.width, shows_terminal=shows_terminal)
+
     def apply_layout_and_show_agent(self) -> None:
         """Size the agent list and the pane beside it, and show the selected agent in that pane."""
         window_state, pane, lines = self._window_state, self.pane, self._selection.lines
@@ -120,6 +138,7 @@ class AgentListScreenLayout:
                 wording.format_no_filter_matches_text(),
                 layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape,
             )
+        shape = self._widen_list_if_pane_needs_less(shape, line)
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")

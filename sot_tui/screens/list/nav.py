@@ -6,29 +6,29 @@ banner above the last good list, never as an empty list. Other screens are impor
 
 from __future__ import annotations
 
-import asyncio
 from functools import cached_property, partialmethod
 from typing import TYPE_CHECKING
 
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
-from textual.events import DescendantFocus, Key, TextSelected
+from textual.events import Click, DescendantFocus, Key, TextSelected
 
-from sot_tui.engine.client import CommandOutcome, SetAwayMode
-from sot_tui.fleet.status.attention import is_snoozed
+from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.terminals import classify_terminal_program
-from sot_tui.fleet.values import EngineRole, State
+from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, find_action, key_label_for
+from sot_tui.screens.actions import KeyContext, find_action
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.checks.summary import format_summary_banner
-from sot_tui.screens.list import jumping, replying, wording
+from sot_tui.screens.list import replying, wording
+from sot_tui.screens.list.agent_actions import AgentActions
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.answering import QuestionAnswerer
 from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.key_router import KeyRouter
 from sot_tui.screens.list.main_layout import AgentListScreenLayout
+from sot_tui.screens.list.pane_actions import PaneActions
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocusController
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.widget import AwaitMount
 
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.list.opening import OpeningActions
@@ -64,7 +63,6 @@ class AgentListScreen(BaseScreen[None]):
 
     def __init__(self, window_state: WindowState, connections: MachineConnections | None) -> None:
         super().__init__(window_state)
-        self.connections = connections
         self.selection = AgentSelection(
             window_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
         )
@@ -74,15 +72,18 @@ class AgentListScreen(BaseScreen[None]):
         )
         self._cockpit = AgentListScreenLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenWorkTracker(self)
-        self._has_jumped = False
         self.terminal = TerminalFocusController(
             self, self.selection, self._cockpit, self._seen, self._refresh_terminal_pane
         )
+        self.views = PaneActions(self, self.selection, self.terminal, self.pane, self._seen)
         self.router = KeyRouter(self, self.terminal, self._cockpit)
         self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing_in_terminal_or_prompt)
         self._availability = ActionAvailability(self.selection, self.pane, self._seen, self.answerer)
         self.select, self.go_to = self.selection.select_entry, self.terminal.close_screens_and_select_entry
         self.terminal_size = self._cockpit.get_focused_terminal_size
+        self.agents = AgentActions(
+            self, self.selection, self.terminal, self._availability, self.terminal_size, connections
+        )
         window_state.on_answered, window_state.on_open_prompt = (
             self.answerer.select_next_waiting_agent,
             self._open_prompt_draft,
@@ -219,7 +220,12 @@ class AgentListScreen(BaseScreen[None]):
         return True
 
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
-        return (("┃", "The whole question is visible: the numbers answer it."), ("+", "Marked."), ("*", "Pinned."))
+        return (
+            ("┃", "The whole question is visible: the numbers answer it."),
+            ("+", "Marked or accepted."),
+            ("└", "Builds on the task above."),
+            ("*", "Pinned."),
+        )
 
     # -- events ------------------------------------------------------------------------------------------------------
 
@@ -252,6 +258,10 @@ class AgentListScreen(BaseScreen[None]):
         self.select(event.key)
         await self.action_act("open")
 
+    @on(Click, "#summary-banner")
+    def _review_from_summary(self) -> None:
+        self.opening.review_finished_tasks()
+
     @on(AgentList.Counted)
     def _handle_section_heading_click(self, event: AgentList.Counted) -> None:
         self.open_view_for_clicked_counter(event.section.label)
@@ -264,7 +274,7 @@ class AgentListScreen(BaseScreen[None]):
             machine = next((machine for machine in machines if machine.unopened_message_count), self.window_state)
             self.opening.open_inbox(machine, machine.fleet.operator)
         elif what == "machines":
-            self.action_machines()
+            self.agents.action_machines()
         elif what == "unsent":
             self.action_drafts()
         else:
@@ -322,74 +332,8 @@ class AgentListScreen(BaseScreen[None]):
 
     # -- actions: terminal and conversation --------------------------------------------------------------------------
 
-    def action_open(self, *, types: bool = True) -> None:
-        from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
-
-        line = self.selection.get_selected_entry_or_raise()
-        if line.agent.has_remote_terminal:
-            self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.address))
-        elif line.agent.row or not types:
-            self.terminal.enter_terminal(types=types)
-        elif session := self.selection.selected_external_session:
-            self._jump_to_tmux_pane(line, session)
-        elif line.agent.is_registered:
-            self.opening.action_messages()
-
-    def action_scroll_back(self) -> None:
-        self.action_open(types=False)
-
-    action_type, action_to_terminal = action_open, action_scroll_back
-
-    @work(group="jump", exit_on_error=False)
-    async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
-        if line.state is State.ENDED:
-            self.window_state.show_error(
-                f"{line.name} has ended. Press {key_label_for('history')} to resume its conversation"
-            )
-        elif not jumping.can_jump_to_tmux_pane(self.app, session):
-            if not self.pane.display and self.pane.shows_conversation:
-                self.terminal.enter_terminal()
-            self.window_state.show_success(jumping.explain_how_to_attach_to_session(line.name, session))
-        else:
-            outcome = await jumping.jump_to_tmux_pane(self.app, line.name, session, show_way_back=not self._has_jumped)
-            if outcome.good:
-                self._has_jumped = True
-                self._seen.mark_seen(line, explicit=False)
-            else:
-                self.window_state.show_command_result(outcome)
-
     def action_leave(self) -> None:
         self.terminal.leave_terminal()
-
-    def action_to_list(self) -> None:
-        self.terminal.focus_list()
-
-    def action_zoom(self) -> None:
-        self.terminal.toggle_full_screen()
-
-    def action_wall(self) -> None:
-        self.terminal.open_terminal_grid()
-
-    def action_switch_view(self) -> None:
-        """Switch the pane between the agent's terminal and its conversation.
-
-        An agent running outside the dashboard has no terminal to show, so its conversation is focused instead.
-        """
-        is_outside = self.selection.selected_external_session is not None
-        if not is_outside:
-            self.pane.show_conversation_or_terminal(
-                to_conversation=not (self.pane.shows_conversation and self.pane.display)
-            )
-        if is_outside or not self.pane.display:
-            self.terminal.enter_terminal(types=False)
-        self._refresh_terminal_pane()
-        self.update_key_hint_line()
-
-    def action_tool_calls(self) -> None:
-        self.pane.conversation.toggle_tool_calls()
-
-    def action_search(self) -> None:
-        self.pane.open_search()
 
     def action_copy_text(self) -> None:
         """Copy text from the focused terminal or conversation. Overrides Textual's own Ctrl+C action."""
@@ -451,12 +395,6 @@ class AgentListScreen(BaseScreen[None]):
     def action_mark(self) -> None:
         self.selection.toggle_mark()
 
-    def action_pin(self) -> None:
-        line = self.selection.get_selected_entry_or_raise()
-        self.selection.lines.allow_immediate_reordering()
-        self.window_state.update_agent_marks(self.selection.identity, pinned=not line.mark.pinned)
-        self.window_state.show_success(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.name}")
-
     def action_mark_seen(self) -> None:
         self._seen.mark_seen(self.selection.get_selected_entry_or_raise())
 
@@ -464,12 +402,7 @@ class AgentListScreen(BaseScreen[None]):
         identity = self._seen.undo_last_mark_seen()
         self.selection.lines.allow_immediate_reordering()
         self.go_to(identity)
-        self.window_state.show_success(f"Marked {self.selection.get_selected_entry_or_raise().name} as not seen")
-
-    def action_copy(self) -> None:
-        handle = self.selection.get_selected_entry_or_raise().agent.address
-        self.app.copy_to_clipboard(handle)
-        self.window_state.show_success(show.format_clipboard_notice(handle))
+        self.window_state.show_success(f"Marked {self.selection.get_selected_entry_or_raise().caption} as not seen")
 
     # -- actions: commands to agents ---------------------------------------------------------------------------------
 
@@ -503,88 +436,6 @@ class AgentListScreen(BaseScreen[None]):
         self.go_to(line.identity if line else "")
         await self.prompt_bar.open(draft)
 
-    @work(group="aside", exit_on_error=False)
-    async def action_snooze(self) -> None:
-        line = self.selection.get_selected_entry_or_raise()
-        snooze = not is_snoozed(line.agent)
-        success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
-        self.window_state.show_success_or_error(
-            await self.selection.selected_agent_machine_state.set_snoozed(line.agent, snoozed=snooze),
-            success,
-        )
-
-    @work(group="away", exit_on_error=False)
-    async def action_away(self) -> None:
-        """Turn away mode on or off. It is set on every machine, because each one sends its own notifications."""
-        command, (local, *others) = SetAwayMode(not self.window_state.fleet.away), self.window_state.machines.values()
-        self.window_state.show_command_result(await local.client.run_command(command))
-        outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
-        if failed := [
-            f"{machine.machine}: {outcome.sentence}"
-            for machine, outcome in zip(others, outcomes, strict=True)
-            if not outcome.good
-        ]:
-            self.window_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")
-
-    @work(group="new", exit_on_error=False)
-    async def action_new_agent(self) -> None:
-        from sot_tui.screens.list import lifecycle
-
-        self.terminal.focus_list()
-        await lifecycle.start_agent(self, self.selection, self.terminal_size())
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_machines(self) -> None:
-        from sot_tui.screens.list import lifecycle
-        from sot_tui.screens.machines.dialog import MachinesDialog
-
-        state = self.window_state
-        if self.connections is None or state.only_machine:
-            state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
-        elif name := await self.push_screen_and_await_result(MachinesDialog(state, self.connections)):
-            self.terminal.focus_list()
-            await lifecycle.start_agent(self, self.selection, self.terminal_size(), state.machines[name])
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_shell(self) -> None:
-        from sot_tui.screens.list import lifecycle
-
-        await lifecycle.open_shell(
-            self.selection.selected_agent_machine_state, self.selection, self.terminal, self.terminal_size()
-        )
-
-    @work(group="leave", exit_on_error=False)
-    async def action_end(self) -> None:
-        from sot_tui.screens.list import ending
-
-        await ending.end_agents(
-            self, self.selection.marked_or_selected_entries, self._availability.explain_why_agent_cannot_be_ended
-        )
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_run_again(self) -> None:
-        from sot_tui.screens.list import lifecycle
-
-        await lifecycle.restart_ended_agent(self, self.selection.get_selected_entry_or_raise(), self.terminal_size)
-
-    def action_interrupt(self) -> None:
-        from sot_tui.screens.list import limits
-
-        line = self.selection.get_selected_entry_or_raise()
-        self.start_worker(lambda: limits.interrupt_agent(self, line))
-
-    def action_continue_agents(self) -> None:
-        from sot_tui.screens.list import limits
-
-        line, identity = self.selection.selected_entry, self.selection.identity
-        self.start_worker(lambda: limits.continue_stopped_agents(self, line, identity))
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_account(self) -> None:
-        from sot_tui.screens.list import limits
-
-        await limits.change_agent_account(self, self.selection.get_selected_entry_or_raise(), self.selection.identity)
-
     # -- actions: other screens --------------------------------------------------------------------------------------
 
     @cached_property
@@ -594,34 +445,13 @@ class AgentListScreen(BaseScreen[None]):
         return OpeningActions(self, self.selection, self._seen, self.terminal_size, self.go_to)
 
     def get_action_owner(self, name: str) -> object:
-        return self if hasattr(self, f"action_{name}") else self.opening
+        return (
+            next((owner for owner in (self, self.views, self.agents) if hasattr(owner, f"action_{name}")), None)
+            or self.opening
+        )
 
     def action_compose(self) -> AwaitMount:
         return self.selection.selected_agent_machine_state.open("new_message")
 
     def action_broadcast(self) -> AwaitMount:
         return self.selection.selected_agent_machine_state.open("broadcast")
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_set_up_project(self) -> None:
-        from sot_tui.screens.dialogs.project import open_project_dialog
-        from sot_tui.screens.list.start_folder import choose_start_folder
-
-        await open_project_dialog(self, *choose_start_folder(self.window_state, self.selection))
-
-    def action_set_up_terminals(self) -> None:
-        self._open_hook_or_push_setup(hooks=True)
-
-    def action_set_up_phone(self) -> None:
-        self._open_hook_or_push_setup(hooks=False)
-
-    @work(group=OPENING, exit_on_error=False)
-    async def _open_hook_or_push_setup(self, *, hooks: bool) -> None:
-        from sot_tui.screens.dialogs import set_up
-
-        if self.window_state.home is None:
-            self.window_state.show_error("Nothing can be set up from this window")
-        else:
-            await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(
-                self.app, self.selection.selected_agent_machine_state
-            )

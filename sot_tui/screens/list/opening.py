@@ -9,7 +9,9 @@ from sot_tui.screens.checks.line_text import prefers_pull_request
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.changes.review_pass import ReviewPass
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.window_state import WindowState
@@ -44,12 +46,29 @@ class OpeningActions:
         self._screen.app.push_screen(InboxScreen(machine, handle))
 
     def action_changes(self) -> None:
+        self._open_review(self._start_pass(), self._selection.get_selected_entry_or_raise())
+
+    def review_finished_tasks(self) -> None:
+        review_pass = self._start_pass()
+        if first := review_pass.find_next(""):
+            self._open_review(review_pass, first)
+
+    def _start_pass(self) -> ReviewPass:
+        from sot_tui.screens.changes.review_pass import ReviewPass
+
+        def follow(line: AgentListEntry) -> None:
+            self._selection.select_entry(line.identity)
+            self._seen.mark_seen(line, explicit=False)
+
+        state = self._screen.window_state
+        return ReviewPass(
+            state, filter(None, map(state.find_agent_list_entry, self._selection.lines.line_keys)), follow
+        )
+
+    def _open_review(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
 
-        line = self._selection.get_selected_entry_or_raise()
-        self._seen.mark_seen(line, explicit=False)
-        folder = line.agent.work_folder
-        self._screen.app.push_screen(ChangesScreen(self._machine, self._selection.identity, line.name, folder))
+        self._screen.app.push_screen(ChangesScreen(self._screen.window_state, line, review_pass))
 
     def action_review(self) -> None:
         from sot_tui.screens.changes.review_request import request_or_cancel_review
@@ -60,7 +79,11 @@ class OpeningActions:
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog
 
-        open_merge_dialog(self._screen.app, self._screen.window_state, self._selection.marked_or_selected_entries)
+        open_merge_dialog(
+            self._screen.app,
+            self._screen.window_state,
+            self._selection.entries_to_merge or [self._selection.get_selected_entry_or_raise()],
+        )
 
     def action_feedback(self) -> None:
         from sot_tui.screens.checks.dialog import CheckDialog
@@ -85,7 +108,9 @@ class OpeningActions:
 
         self._screen.app.push_screen(
             NameAndNoteDialog(
-                self._screen.window_state, self._selection.identity, self._selection.get_selected_entry_or_raise().name
+                self._screen.window_state,
+                self._selection.identity,
+                self._selection.get_selected_entry_or_raise().caption,
             )
         )
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.overview import AgentListSnapshot
 from sot_tui.fleet.roster import JOINED_FIELDS, get_roster
+from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Fleet, State
 
@@ -24,7 +25,7 @@ AHEAD_SECS = 20
 """How far ahead an entry is computed. Time alone must not change an entry and change it back within this period."""
 _BATCH_SIZE, _BATCH_COUNT = 100, 10
 """In a long list, each batch of entries looks ahead one second less than the last, so that they expire in turn."""
-_UNUSED_FIELDS = ("registry", "lock", "git", "revision", "events")
+_UNUSED_FIELDS = ("registry", "lock", "revision", "events")
 """Fields of the snapshot that change often and that no entry reads."""
 
 
@@ -46,8 +47,8 @@ def _get_data_shared_by_all_entries(fleet: Fleet, marks: UserMarks) -> tuple[obj
 
     Any new field of `Fleet` is included automatically.
     """
-    rest = fleet._replace(**dict.fromkeys(JOINED_FIELDS + _UNUSED_FIELDS))  # type: ignore[arg-type]
-    return rest, marks
+    rest = fleet._replace(**dict.fromkeys((*JOINED_FIELDS, *_UNUSED_FIELDS, "git")))  # type: ignore[arg-type]
+    return rest, marks, find_unmerged_work(fleet)
 
 
 def _depends_on_other_agents(entry: AgentListEntry, marks: UserMarks, now: float) -> bool:

@@ -66,7 +66,7 @@ class SeenWorkTracker:
                 window_state.show_command_result(outcome)
                 return
         if explicit and identity in self._history:
-            window_state.show_success(f"Marked {line.name} as seen")
+            window_state.show_success(f"Marked {line.caption} as seen")
         self._last_message = window_state.last_outcome
         self._screen.update_key_hint_line()
 

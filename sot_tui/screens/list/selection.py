@@ -14,7 +14,7 @@ from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values import EngineRole, MailCountStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.list import layout
+from sot_tui.screens.list import accepted, layout
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
 from sot_tui.screens.widgets.filter import FilterLine
@@ -101,8 +101,19 @@ class AgentSelection:
         """The marked entries in list order or, if there are none, the selected one."""
         return sorted(self.marked_entries, key=lambda line: line.sort_key) or [self.get_selected_entry_or_raise()]
 
+    @property
+    def entries_to_merge(self) -> list[AgentListEntry]:
+        return accepted.list_marked_or_accepted(self._window_state)
+
     def toggle_mark(self) -> None:
-        self._window_state.marked ^= {self.identity}
+        """Mark or unmark the selected agent. Marking finished work also accepts it."""
+        state, line = self._window_state, self.get_selected_entry_or_raise()
+        if line.identity in state.marked or accepted.is_accepted(state, line):
+            accepted.unmark(state, line)
+        else:
+            state.marked.add(line.identity)
+            if git := accepted.find_work_to_accept(state, line):
+                accepted.accept(state, line, git)
         self.lines.set_order_frozen_while_marking(hold=True)
         self.lines.repaint()
         count = len(self._window_state.marked)
@@ -110,6 +121,8 @@ class AgentSelection:
             f"{count} marked: {key_label_for('reply')} writes to them, {key_label_for('wall')} shows them, "
             f"{key_label_for('merge')} merges them, {key_label_for('end')} ends them, {key_label_for('back')} unmarks"
             if count
+            else f"{len(self.entries_to_merge)} accepted"
+            if self.entries_to_merge
             else "Nothing is marked"
         )
 
@@ -117,6 +130,8 @@ class AgentSelection:
         if self.filter.display:
             self.filter.clear()
         else:
+            for line in self.marked_entries:
+                accepted.unmark(self._window_state, line)
             self._window_state.marked.clear()
             self.show_entries_matching_filter()
             self.lines.repaint()
@@ -133,6 +148,7 @@ class AgentSelection:
 
     def show_entries_matching_filter(self) -> None:
         """Fill the list with the entries that match the filter."""
+        accepted.follow_changed_work(self._window_state)
         fleet, everyone, in_use = self._window_state.fleet, self._list_entries(), self._in_use()
         previous = in_use or self.selected_entry
         shown = self._apply_filter(everyone)

@@ -21,6 +21,9 @@ from sot_tui.engine.client import MessageKind
 from sot_tui.fleet import explanation
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.from_registry import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE
+from sot_tui.fleet.labels import build_agent_label_from_unique_name
+from sot_tui.fleet.overview import AgentListSection, quote_title
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
 from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
@@ -36,6 +39,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values import Fleet, RowSnapshot
 
 _LINES = Content("\n")
@@ -64,6 +68,7 @@ def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
     """Return the symbol for an agent's state in the list, and its colour's name. Snoozed agents have no colour."""
     state = _STATE_FOR_NEED.get(line.why, line.state) if line.why else line.state
     state = State.WAITING if line.is_starting and not line.why else state
+    state = State.DONE if line.sort_key[0] is AgentListSection.UNMERGED else state
     if state is State.DONE and (check := line.agent.check):
         state = {CheckState.FAILED: State.ERROR, CheckState.CHECKING: State.WAITING}.get(check.state, state)
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
@@ -90,11 +95,28 @@ def _capitalize_first(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
+def _name_predecessor_by_title(fleet: Fleet, task: PlannedTask) -> PlannedTask:
+    title = quote_task_in_folder(fleet, task.when.folder) if task.when.name else ""
+    if not title:
+        return task
+    return task._replace(note=task.note.replace(task.when.name, title), when=task.when._replace(name=title))
+
+
+def quote_task_in_folder(fleet: Fleet, folder: str) -> str:
+    """Return the quoted title of the task that works in a folder, or "" if it has none."""
+    agents = (
+        one for one in get_roster(fleet).listed if folder == (one.planned.folder if one.planned else one.work_folder)
+    )
+    titles = (build_agent_label_from_unique_name(agent, "", "").title for agent in agents)
+    return next(map(quote_title, filter(None, titles)), "")
+
+
 def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
     """Return the summary shown after an agent's name in the list."""
     agent, state = line.agent, line.state
     derived = build_display_status(fleet, agent, now)
-    text = shorten_summary(derived.summary, agent.work_folder)
+    text = _name_predecessor_by_title(fleet, agent.planned).describe_wait(now) if agent.planned else derived.summary
+    text = shorten_summary(text, agent.work_folder)
     if line.why is AttentionReason.UNDELIVERED or (state is State.ERROR and agent.queue.continuation):
         text = "A prompt was not delivered" if state is State.ENDED else _capitalize_first(text)
     elif line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE} and (
@@ -139,9 +161,9 @@ def format_agent_state_and_summary(fleet: Fleet, line: AgentListEntry, now: floa
 def describe_where_agent_runs(line: AgentListEntry) -> str:
     """Return a message on where an agent runs, for one that has no terminal in this dashboard."""
     if not line.agent.is_local:
-        return f"{line.name} runs on {line.agent.host or 'another machine'}"
+        return f"{line.caption} runs on {line.agent.host or 'another machine'}"
     session = line.agent.session
-    return f"{line.name} was started outside this dashboard" + (
+    return f"{line.caption} was started outside this dashboard" + (
         f": {explanation.describe_where_session_runs(session)}" if session else ""
     )
 
@@ -209,7 +231,7 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
 def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
     """Return the text shown instead of an agent's terminal. `reason` explains why it is unavailable."""
     if line.agent.planned:
-        return format_planned_task(line.agent.planned, now)
+        return format_planned_task(_name_predecessor_by_title(fleet, line.agent.planned), now)
     if line.state is State.YOU:
         advice = f"Press {key_label_for('open')} to open your messages"
     elif line.state is State.STALE:

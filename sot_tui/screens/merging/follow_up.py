@@ -17,6 +17,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.list import accepted
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_to_agent
 
@@ -50,7 +51,7 @@ async def send_fix_prompt(
     failure = find_unresolved_merge(machine.fleet.merges, line.agent.id)
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))
-    message = describe_successful_send(sent, subject, line.name)
+    message = describe_successful_send(sent, subject, line.caption)
     if from_merge:
         message += f". Press {key_label_for('merge')} again when it has finished"
     return CommandOutcome(good=True, sentence=message)
@@ -84,6 +85,9 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
         ConfirmDialog(machine, question, facts, "Send back", focus_confirm=True)
     ):
         return None
+    for merge, output in outputs.items():
+        if (output.is_conflict or merge.is_held) and (line := machine.find_agent_list_entry(merge.agent)):
+            accepted.keep_through_resolution(machine, line)
     tasks = (TaskToSendBack(merge.agent, item.fix_prompt, bool(item.is_conflict)) for merge, item in outputs.items())
     return await machine.client.run_command(SendBackTasks(staying[0].id, tuple(tasks)))
 

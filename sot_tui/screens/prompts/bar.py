@@ -123,25 +123,24 @@ class PromptBoxWithQueueSummary(Vertical):
         """Name those of several recipients that probably cannot be prompted. A single one gets a hint instead."""
         state = self._window_state
         entries = (find_recipient_entry(state, key) for key in draft.recipients if not is_mail_recipient(key))
-        names = [line.name for line in (entries if draft.recipients[1:] else ()) if line and line.agent.lacks_our_hooks]
+        names = [
+            line.caption for line in (entries if draft.recipients[1:] else ()) if line and line.agent.lacks_our_hooks
+        ]
         whom = "them" if names[1:] else "it"
         return f"May not reach {', '.join(names)}: started before setup? Restart {whom} first." if names else ""
 
     def _format_open_question_warning(self, draft: Draft) -> str:
         if not (asking := self.list_recipients_with_open_questions()):
             return ""
-        whom = ", ".join(line.name for line in asking) if draft.recipients[1:] else "its question"
+        whom = ", ".join(line.caption for line in asking) if draft.recipients[1:] else "its question"
         send, back = (key_label_for(name, KeyContext.PROMPT) for name in ("send", "back"))
         return f"This will not answer {whom}: {send} queues a prompt for later. To answer, press {back} first."
 
     def _format_title_and_hint(self, draft: Draft) -> tuple[str, str]:
         if len(draft.recipients) > 1:
             mailed = format_recipient_names(self._window_state, filter(is_mail_recipient, draft.recipients))
-            title = (
-                f"Prompt for {len(draft.recipients)} agents: "
-                f"{format_recipient_names(self._window_state, draft.recipients)}"
-            )
-            return title, mailed and f"as a message to {mailed}"
+            names = "" if mailed else f": {format_recipient_names(self._window_state, draft.recipients)}"
+            return f"Prompt for {len(draft.recipients)} agents{names}", mailed and f"as a message to {mailed}"
         line = self.recipient_entry
         if line is None:
             return (
@@ -149,16 +148,16 @@ class PromptBoxWithQueueSummary(Vertical):
                 f"it has left the list; {key_label_for('back', KeyContext.PROMPT)} keeps the draft",
             )
         if is_mail_recipient(draft.recipients[0]):
-            return f"Message to {line.name}", "it cannot be prompted"
+            return f"Message to {line.caption}", "it cannot be prompted"
         if line.state is State.ENDED:
-            return f"Prompt for {line.name}", "it has ended; run it again first"
+            return f"Prompt for {line.caption}", "it has ended; run it again first"
         if line.agent.lacks_our_hooks:
-            return f"Prompt for {line.name}", "started before setup? Restart it first"
+            return f"Prompt for {line.caption}", "started before setup? Restart it first"
         is_busy = (
             line.state in {State.WORKING, State.BLOCKED}
             or line.agent.status(now := self._window_state.now()).until > now
         )
-        return f"Prompt for {line.name}", "will be queued" if is_busy else ""
+        return f"Prompt for {line.caption}", "will be queued" if is_busy else ""
 
     def _send_prompt(self, draft: Draft) -> None:
         self._reopen_box_if_send_fails(draft, start_sending_draft(self._window_state, draft))

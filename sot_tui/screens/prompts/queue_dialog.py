@@ -62,7 +62,7 @@ class PromptQueueDialog(Dialog[None]):
 
     def __init__(self, window_state: WindowState, line: AgentListEntry) -> None:
         super().__init__(window_state)
-        self._target, self._agent_name = line.agent.queue_key, line.name
+        self._target, self._agent_name = line.agent.queue_key, line.caption
         self._list = LineList(self._paint_entry, id="queued")
         self._preview = TextViewer(id="queued-text")
         self._box = PromptBox(

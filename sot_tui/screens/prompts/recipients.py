@@ -92,5 +92,5 @@ def find_destination(window_state: WindowState, recipient: str) -> Destination |
 def format_recipient_names(window_state: WindowState, recipients: Iterable[str]) -> str:
     """Return the comma-separated names of the recipients that are still in the agent list."""
     return ", ".join(
-        sorted(line.name for recipient in recipients if (line := find_recipient_entry(window_state, recipient)))
+        sorted(line.caption for recipient in recipients if (line := find_recipient_entry(window_state, recipient)))
     )

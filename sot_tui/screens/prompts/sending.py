@@ -138,7 +138,8 @@ async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome
     draft.send_error = ""
     await window_state.drafts.save(draft)
     names = {
-        key: line.name if (line := find_recipient_entry(window_state, key)) else "an agent" for key in draft.recipients
+        key: line.caption if (line := find_recipient_entry(window_state, key)) else "an agent"
+        for key in draft.recipients
     }
     sent = await asyncio.gather(
         *(

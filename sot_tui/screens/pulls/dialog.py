@@ -228,6 +228,10 @@ class PullRequestDialog(YesNoDialog[None]):
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
+    def key_ctrl_j(self) -> None:
+        if isinstance(self.focused, SanitizedTextArea):
+            self.focused.insert("\n")
+
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
         await self.action_act(str(event.button.id).removeprefix("pull-"))

@@ -70,7 +70,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
         if job.feedback is None:
             self._show_status(job.sentence, is_error=True)
             return
-        self.set_widget_text("feedback-heading", show.make_sanitized_content(f"Send this to {line.name}?", "b"))
+        self.set_widget_text("feedback-heading", show.make_sanitized_content(f"Send this to {line.caption}?", "b"))
         lines = map(show.sanitize, job.feedback.text.split("\n"))
         content = Content("\n").join(Content.styled(text, "" if text.startswith(">") else "$second") for text in lines)
         self.get_cached_child("feedback-text", MustReadTextView).set_content(content)

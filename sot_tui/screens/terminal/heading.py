@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base import paths
-from sot_tui.fleet.labels import SEPARATOR
+from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
@@ -28,15 +28,15 @@ def format_pane_header(
     """Return the header line above the terminal. `view_status` is shown at its right end."""
     right = f"  {view_status} " if view_status else ""
     room = max(1, width - len(right))
-    title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()
     details, repeats = _list_details(fleet, line, now, git)
+    title = show.sanitize(line.label.title or line.caption)
     left = _join(line, title, details)
     for repeat in filter(None, repeats):
         if left.cell_length > room and repeat in details:
             details.remove(repeat)
             left = _join(line, title, details)
     if left.cell_length > room:
-        left = _join(line, "", details)
+        left = _join(line, show.fit_to_width(title, room * (3 if line.has_result else 2) // 5).rstrip(), details)
     return left.truncate(room, ellipsis=True, pad=True) + Content.styled(right, "$faint")
 
 
@@ -52,14 +52,18 @@ def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[
     home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
     folder = paths.abbreviate_home(folder, home)
     status = agent.status(now)
-    state_name = line.state_label + "?" * (status.state is State.WORKING and status.is_doubted)
+    is_read = line.has_result and line.state is State.IDLE
+    state_name = STATE_LABELS[State.DONE] if is_read else line.state_label
+    state_name += "?" * (status.state is State.WORKING and status.is_doubted)
     program = "" if line.label.place else line.label.kind or get_terminal_program_name(row)
+    program = "" if program == state_name.lower() or (program == line.title and not line.label.title) else program
     details = [
         state_name,
+        line.machine and line.label.title and f"on {line.machine}",
         agent.stray_folder and f"works in {paths.abbreviate_home(agent.stray_folder, home)}, not in its own folder",
         line.label.kind_and_location if line.label.place else "",
         *git,
-        "" if program == state_name.lower() else program,
+        program,
         folder,
         address,
     ]
@@ -77,7 +81,7 @@ def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[
 
 def _join(line: AgentListEntry, title: str, details: Sequence[str]) -> Content:
     parts = (
-        show.make_sanitized_content(line.name, "b") + show.make_sanitized_content(title and SEPARATOR + title),
+        show.make_sanitized_content(title, "b"),
         show.make_sanitized_content(line.mark.note, "i"),
         show.make_sanitized_content(" · ".join(filter(None, details)), "$second"),
     )

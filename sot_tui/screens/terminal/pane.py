@@ -1,4 +1,4 @@
-"""The pane beside the agent list: the selected agent's header, its terminal or conversation, and its question.
+"""The pane beside the agent list: the selected agent's header, its terminal, conversation or result, and its question.
 
 A question is never shown twice. If sot-tui received it through the agent's hook or server, the pane draws it in place
 of the agent's own dialog, unless the user is typing in that terminal. Any other dialog is shown as the agent drew it,
@@ -29,6 +29,7 @@ from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.view import AgentQuestionView
+from sot_tui.screens.results.view import TaskResultView
 from sot_tui.screens.terminal import question
 from sot_tui.screens.terminal.heading import format_pane_header
 from sot_tui.screens.terminal.view import TerminalView
@@ -84,6 +85,10 @@ class AgentPane(Horizontal):
         self.shows_conversation = False
         self._prefers_conversation = False
         """Whether the user has switched the pane from terminals to conversations."""
+        self.result = TaskResultView()
+        self.result.display = self.shows_result = False
+        self._result_left = ""
+        """The finished task whose terminal the user has asked for in place of its result."""
         self._scrolled_back = ""
         """The handle whose conversation is shown only because its terminal has no scrollback."""
         self._watched = False
@@ -119,7 +124,7 @@ class AgentPane(Horizontal):
     def compose(self) -> ComposeResult:
         labels = self._labels
         yield labels["divider"]
-        views = (labels["known"], self.view, self.conversation)
+        views = (labels["known"], self.result, self.view, self.conversation)
         yield show.NonPaintingContainer(labels["card"], *views, self.request_view, self._search_line, labels["panel"])
 
     def on_mount(self) -> None:
@@ -130,13 +135,25 @@ class AgentPane(Horizontal):
         """Show an agent, or `placeholder` if there is none. Its terminal is connected only while `watched` is true."""
         self._line, self._placeholder, self._watched = line, placeholder, watched
         self._window_state = machine = self._window_state.machine_state_for_entry(line)
-        is_reachable = watched and not machine.outage
+        self._result_left *= line is not None and line.identity == self._result_left
+        self.shows_result = self.would_show_result(line)
+        is_reachable = watched and not machine.outage and not self.shows_result
         self.view.switch_to_agent_terminal(line.agent.row if line and is_reachable else None, machine.client)
         self._choose_terminal_or_transcript()
         if any(session.transcript and not session.row for session in self._window_state.fleet.sessions.values()):
             self.conversation.preload_renderer_in_background()
 
     # -- terminal or conversation --------------------------------------------------------------------------------------
+
+    def would_show_result(self, line: AgentListEntry | None) -> bool:
+        """Return whether a finished task's result is shown. Entering the pane shows its terminal instead."""
+        if line is None or not line.has_result or self.is_entered or self._prefers_conversation:
+            return False
+        is_reachable = not self._window_state.machine_state_for_entry(line).outage
+        return is_reachable and line.identity != self._result_left and bool(line.agent.row or line.agent.session)
+
+    def leave_result(self) -> None:
+        self._result_left = self._line.identity if self._line else ""
 
     @property
     def visible_terminal_or_conversation(self) -> TerminalView | ConversationView:
@@ -159,7 +176,7 @@ class AgentPane(Horizontal):
     def show_conversation_or_terminal(self, *, to_conversation: bool) -> None:
         """Switch the pane between showing the selected agent's conversation and its terminal."""
         self.close_search()
-        self._prefers_conversation, self._scrolled_back = to_conversation, ""
+        self._prefers_conversation, self._scrolled_back, self._result_left = to_conversation, "", ""
         self._choose_terminal_or_transcript()
 
     @on(TerminalView.NoScrollback)
@@ -176,7 +193,9 @@ class AgentPane(Horizontal):
 
     def _choose_terminal_or_transcript(self) -> None:
         line = self._line
-        transcript = None if self._window_state.outage else transcript_for_agent(self._window_state, line)
+        transcript = (
+            None if self._window_state.outage or self.shows_result else transcript_for_agent(self._window_state, line)
+        )
         if line is None or line.identity != self._scrolled_back or self.view.is_typing:
             self._scrolled_back = ""
         if line and transcript and line.agent.row:
@@ -211,7 +230,9 @@ class AgentPane(Horizontal):
         if self._keys_by_row != option_rows:
             self.request_view.moved_at = monotonic()
         placeholder = self._placeholder
-        has_body = self.shows_conversation or view.current_snapshot or view.is_opening or view.is_live
+        has_body = (
+            self.shows_result or self.shows_conversation or view.current_snapshot or view.is_opening or view.is_live
+        )
         if line is not None and (outage := self._window_state.outage):
             placeholder = wording.format_last_known_agent_state(
                 fleet, line, now, outage.format_headline_and_reason(self._window_state.local_machine_time())
@@ -228,7 +249,10 @@ class AgentPane(Horizontal):
         if placeholder:  # otherwise every change of an age would repaint the whole pane
             needed = placeholder.get_height({}, max(1, self._labels["card"].size.width - 1)) + 1
             self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
-        git_details = status_text.format_git_summary_for_pane(fleet, line, now) if line else ()
+        self._show_result(width)
+        git_details = (
+            status_text.format_git_summary_for_pane(fleet, line, now) if line and not self.shows_result else ()
+        )
         header = (
             format_pane_header(fleet, line, now, self._format_view_status_for_header(asked), width, git_details)
             if line
@@ -253,9 +277,17 @@ class AgentPane(Horizontal):
         self._draw_divider(marked if asked.fully_visible else range(0))
         if asked != self.shown_question:
             self.shown_question, self.question_shown_at = asked, monotonic()
-        if self._last_posted_state != (state := (asked, view.is_live, view.is_opening, self.shows_conversation)):
+        if self._last_posted_state != (
+            state := (asked, view.is_live, view.is_opening, self.shows_conversation, self.shows_result)
+        ):
             self._last_posted_state = state
             self.post_message(self.Changed())
+
+    def _show_result(self, width: int) -> None:
+        self.result.display = self.shows_result
+        if self._line and self.shows_result:
+            rows = self.size.height - 1 - self.has_class("beside")
+            self.result.show_result(self._window_state, self._line, width - 1, rows)
 
     def _set_or_hide_label(self, name: str, content: Content) -> None:
         self._labels[name].display = bool(content)

@@ -42,6 +42,7 @@ MAX_TILES, MIN_TILES = 9, 2
 POLL_SECS = 0.5
 """All terminals are polled at the same instants, so that the wall is painted once for all of them."""
 _TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
+_ACTIVE = (AgentListSection.NEEDS, AgentListSection.WORKING)
 _HEADING_CELLS = 40
 
 
@@ -76,7 +77,7 @@ def choose_agents_for_tiles(
             (key for key in sections if key not in wanted),
             key=lambda key: (not (key == selected and key in previous), sections[key], key not in previous),
         )
-        wanted += [key for key in ranked if sections[key] <= AgentListSection.WORKING or key in previous]
+        wanted += [key for key in ranked if sections[key] in _ACTIVE or key in previous]
         wanted += [key for key in ranked if key not in wanted] if len(wanted) < MIN_TILES else []
     wanted = wanted[:capacity]
     new = (key for key in wanted if key not in previous)
@@ -170,7 +171,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
                     shown[at] == self.selected, "here"
                 )
                 shape, part = wording.get_state_symbol_and_colour(line)
-                heading = show.fit_to_width(show.sanitize(line.label.name_and_title), _HEADING_CELLS).rstrip()
+                heading = show.fit_to_width(show.sanitize(line.label.title or line.caption), _HEADING_CELLS).rstrip()
                 name = show.make_sanitized_content(f"{shape} {heading}  ", f"b $state-{part}")
                 title = name + show.make_sanitized_content(
                     wording.format_agent_summary(fleet, line, machine.now()), "$second"

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from itertools import takewhile
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.base.git.check import CheckState
 from sot_tui.fleet import overview, usage
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus
@@ -25,20 +27,30 @@ _NARROW_BELOW = 60
 _NEED_WORDS = {
     AttentionReason.BLOCKED: "ask",
     AttentionReason.FEEDBACK: "with feedback",
-    AttentionReason.DONE: "done",
+    AttentionReason.DONE: "finished",
     AttentionReason.DEAF: "offline",
 }
 """Every other need counts as "stopped"."""
+_CHECK_WORDS = {CheckState.PASSED: "to review", CheckState.FAILED: "failed", CheckState.BASE_FAILS: "on a failing base"}
+
+
+def _name_need(entry: overview.AgentListEntry) -> str:
+    word = _NEED_WORDS.get(entry.why, "stopped") if entry.why else ""
+    check = entry.check if entry.why is AttentionReason.DONE else None
+    return _CHECK_WORDS.get(check.state, word) if check else word
 
 
 def _format_needs(agents: overview.AgentListSnapshot, width: int) -> tuple[str, str]:
-    """Return a text such as "1 asks, 2 done", and its style. Finished work alone is not highlighted."""
-    reasons = takewhile(bool, (entry.why for entry in agents.entries.values()))  # needs sort first, by urgency
-    counts = Counter(_NEED_WORDS.get(why, "stopped") for why in reasons if why and why is not AttentionReason.MAIL)
+    """Return a text such as "1 asks, 2 to review", and its style. Finished work alone is not highlighted."""
+    needs = takewhile(attrgetter("why"), agents.entries.values())  # needs sort first, by urgency
+    counts = Counter(_name_need(entry) for entry in needs if entry.why is not AttentionReason.MAIL)
     parts = ["1 asks" if (count, word) == (1, "ask") else f"{count} {word}" for word, count in counts.items()]
     if parts[1:] and len(", ".join(parts)) > width:
         parts[1:] = [f"{sum(list(counts.values())[1:])} more"]
-    return ", ".join(parts), "b $state-blocked" if set(counts) == {"done"} else "b reverse $state-blocked"
+    return ", ".join(parts), "b $state-blocked" if set(counts) <= {
+        "finished",
+        "to review",
+    } else "b reverse $state-blocked"
 
 
 class TopBar(show.ClickableButtonLine):

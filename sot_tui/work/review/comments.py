@@ -44,6 +44,29 @@ def find_diff_line_for_comment(comment: ReviewComment, rows: Sequence[diff.DiffL
     return min(matches, key=lambda index: abs((rows[index].new or rows[index].old) - comment.last), default=None)
 
 
+def move_comment(comment: ReviewComment, earlier: Sequence[str], lines: Sequence[str]) -> tuple[int, int] | None:
+    """Return the first and last number of a comment's lines in a changed file, or None if they cannot be found.
+
+    `earlier` is the file that it was written on. Without that, the nearest line with the quoted text is taken.
+    """
+    if not earlier:
+        last = next((row[1:] for row in reversed(comment.quote.split("\n")) if row[:1] != diff.REMOVED), None)
+        found = (
+            at for at, line in enumerate(lines, 1) if diff.reveal_hidden_characters(line[:_MAX_QUOTED_CHARS]) == last
+        )
+        number = min(found, key=lambda at: abs(at - comment.last), default=0)
+        return (max(1, number - comment.last + comment.first), number) if number else None
+    from difflib import SequenceMatcher  # noqa: PLC0415  (slow to import)
+
+    blocks = SequenceMatcher(None, earlier, lines).get_opcodes()
+
+    def move(number: int) -> int:
+        _, start, _, new_start, new_end = next((one for one in blocks if one[1] < number <= one[2]), blocks[-1])
+        return max(1, min(new_start + number - start, new_end))
+
+    return move(comment.first), move(comment.last)
+
+
 def format_location(comment: ReviewComment) -> str:
     if not comment.first:
         return sanitize_line(comment.path) or "In general"

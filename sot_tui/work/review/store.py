@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 MAX_VIEWED_MARKS = 10_000
-_NEWER_FIELDS = {"author": "", "severity": "", "edited": False}
+_NEWER_FIELDS = {"author": "", "severity": "", "edited": False, "blob": ""}
 """The fields that comments of earlier releases lack."""
 _SEEN, _VIEWED, _WORKTREE = "seen.json", "viewed.json", "worktree.json"
 

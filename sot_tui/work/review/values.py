@@ -37,6 +37,8 @@ class ReviewComment(NamedTuple):
     """Set for a finding, but not for a reviewer's summary."""
     edited: bool = False
     """Whether the user has changed a reviewer's text."""
+    blob: str = ""
+    """The version of the file that its line numbers refer to; empty if unknown."""
 
     @property
     def is_undecided(self) -> bool:

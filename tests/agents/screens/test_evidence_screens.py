@@ -106,4 +106,4 @@ async def test_theme_when_it_is_not_ours_then_the_dashboard_opens_in_it_and_chan
             pilot.app.theme = name
             await pilot.pause()
         await pilot.press("question_mark", "escape")
-        assert "1 asks, 1 done" in text(pilot)
+        assert "1 asks, 1 finished" in text(pilot)

@@ -431,7 +431,7 @@ async def test_the_outcome_uses_the_name_in_the_list():
         sent = SentAnswer("“Yes”", line.agent.mention, "Bash")
         one.engine.answers[AnswerAgentRequest] = CommandOutcome(True, sent.sentence, around_name=sent.around_name)
         await press(one, "1")
-        assert one.widget_text("#message") == f"Sent “Yes” to {line.name} (Bash)"
+        assert one.widget_text("#message") == f"Sent “Yes” to {line.caption} (Bash)"
 
 
 @pytest.mark.parametrize(
@@ -447,7 +447,7 @@ async def test_an_outcome_that_is_only_a_sentence_uses_the_name_in_the_list(good
         line = one.nav.selected_entry
         one.engine.answers[AnswerAgentRequest] = CommandOutcome(good, sent.format(line.agent.mention))
         await press(one, "1")
-        assert one.widget_text("#message") == shown.format(line.name) != shown.format(line.agent.mention)
+        assert one.widget_text("#message") == shown.format(line.caption) != shown.format(line.agent.mention)
 
 
 async def test_a_tile_of_the_wall_shows_the_request():

@@ -51,7 +51,8 @@ def test_glance_when_opened_then_who_needs_a_person_stands_first_and_each_state_
     mail_to(home, "Deaf-box", "hello", sender="Busy-box")
     terminal = open_dashboard()
     terminal.until(
-        lambda: terminal.has_text("1 asks, 1 done, 1 offline"), "the count: blocked, done, and who is deaf with mail"
+        lambda: terminal.has_text("1 asks, 1 finished, 1 offline"),
+        "the count: blocked, done, and who is deaf with mail",
     )
     for words in (
         "◆ Asks Allow Bash?",
@@ -75,7 +76,7 @@ def test_done_when_viewed_then_is_cleared_on_the_disk_and_nothing_else_is(
     home = put_entries(comm_home, aa=DONE, bb={**DONE, "summary": "built the tables"}, busy={"state": "working"})
     before = {handle: entry(home, handle) for handle in ("aa", "bb", "busy")}
     terminal = open_dashboard()
-    terminal.until(lambda: terminal.has_text("2 done"), "both")
+    terminal.until(lambda: terminal.has_text("2 finished"), "both")
     if way == "keys":
         terminal.press("g", "j", "j", "k", "g", "j")
         terminal.until(lambda: terminal.has_text("bb Finished"), "the detail of the second")
@@ -83,9 +84,9 @@ def test_done_when_viewed_then_is_cleared_on_the_disk_and_nothing_else_is(
         assert entry(home, "bb") == before["bb"]
         terminal.press("d")
     else:
-        terminal.click_line("built the tables", then="1 done")
+        terminal.click_line("built the tables", then="1 finished")
     terminal.until(lambda: terminal.has_text("Marked bb as seen"), "what was done")
-    terminal.until(lambda: terminal.has_text("1 done"), "the count")
+    terminal.until(lambda: terminal.has_text("1 finished"), "the count")
     assert entry(home, "bb") == {key: value for key, value in before["bb"].items() if key != "done"} | {"state": "idle"}
     assert entry(home, "aa") == before["aa"]
     if way == "mouse":
@@ -159,7 +160,7 @@ def test_lock_when_its_holder_died_then_is_recovered_and_the_next_write_goes_thr
     if way == "keys":
         terminal.press("Tab", "Enter")
     else:
-        terminal.click("Clear lock", beside="Cancel")
+        terminal.click("Yes, clear lock", beside="Cancel")
     terminal.until(lambda: terminal.has_text("cleared registry lock"), "the outcome")
     terminal.until(lambda: re.search(rf"held by .*pid {holder.pid}", " ".join(terminal.text().split())), "whose it was")
     assert not (comm_home / ".registry.lock").exists()

@@ -238,6 +238,13 @@ class World:
         host = self.value(handle, "host")
         return handle.removesuffix(f"-{host.lower()}" if isinstance(host, str) else "").replace("-wt-", "/")
 
+    def group(self, handle: str) -> tuple[str, str, str]:
+        """Return the project that an agent's folder belongs to, and its machine."""
+        root, host = self.value(handle, "root"), self.value(handle, "host")
+        folder = root.partition("-wt-")[0] if isinstance(root, str) else ""
+        machine = "" if self.is_here(handle) else host if isinstance(host, str) and host else "another machine"
+        return (folder.rpartition("/")[2] or self.name(handle)).casefold(), machine, folder
+
     def name(self, handle: str) -> str:
         """Return the project's name, with its machine added if that is remote and the name is ambiguous."""
         project = self.project(handle)
@@ -300,9 +307,10 @@ class World:
 
     def sort_key(self, handle: str) -> tuple:
         """Sort agents that need attention by priority and age, the others by project, and the user last."""
-        project = (self.project(handle).lower().split("/"), handle)
+        group, project = self.group(handle), (self.project(handle).lower().split("/"), handle)
         if (need := self.need_of(handle)) and not self.is_snoozed(handle):
-            return NEEDS, need, project
+            return (NEEDS, (1, group, need[1]) if need[0] == 1 else need, (group, project))
+        project = (group, project)
         return WORKING if self.line(handle).state in ("working", "waiting") else QUIET, handle == self.operator, project
 
     def update_sort_keys(self) -> None:
@@ -331,6 +339,6 @@ class World:
     def top_bar_text(self, width: int) -> str:
         """Count the agents that need attention, by kind. The user's own messages are counted separately."""
         kinds = [self.need_of(handle)[0] for handle in self.needs() if handle != self.operator]
-        words = ("asks" if kinds.count(0) == 1 else "ask", "done", "offline")
+        words = ("asks" if kinds.count(0) == 1 else "ask", "finished", "offline")
         text = ", ".join(f"{kinds.count(kind)} {words[kind]}" for kind in sorted(set(kinds)))
         return text if len(text) <= width else f"{text.split(',')[0]}, {len(kinds) - kinds.count(min(kinds))} more"

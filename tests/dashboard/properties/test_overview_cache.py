@@ -118,8 +118,7 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
         for entry in cached.entries.values():
             if random.random() < 0.02:
                 state.record_user_answered_agent(entry.identity)
-            width = 50 if random.random() < 0.02 else 120
-            assert texts.get(state, entry, width) == collect_entry_text(state, entry, width)
+            assert texts.get(state, entry) == collect_entry_text(state, entry)
 
 
 @given_few_or_many(st.randoms(use_true_random=True), few=20, many=1000)

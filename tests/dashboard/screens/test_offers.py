@@ -179,7 +179,7 @@ async def test_key_line_when_a_screen_opens_then_its_first_frame_has_the_keys_th
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(120, 40)) as pilot:
         await pilot.pause()
-        app.nav.action_wall()
+        app.nav.views.action_wall()
         await pilot.pause()
         app.screen.update_key_hint_line()
         assert first[0] == app.screen.query_one(KeyHintLine)._shown

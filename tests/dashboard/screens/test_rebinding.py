@@ -114,7 +114,7 @@ async def test_help_when_its_key_is_rebound_then_that_key_closes_it_and_no_key_i
         await opened.until(lambda: opened.widget_text("#help-text"))
         await opened.pilot.press("tab")
         text = " ".join(opened.widget_text("#help-text").split())
-        assert "alt+f alt+g Show what this agent has changed, and comment on it. Also shift+F6." in text
+        assert "alt+f alt+g Read its changes, and then each finished task's. Also shift+F6." in text
         assert "pgup One page up. Also ^b." in text
         await opened.pilot.press("f2")
         await opened.until(lambda: opened.app.screen is opened.nav)

@@ -237,7 +237,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     api.replies_allowed.set()
     link.cut_and_mend()
     user.expect_prompts()
-    screen.wait_for_text("1 done")
+    screen.wait_for_text("1 finished")
     screen.press("Space")
     screen.wait_for_text("Finished")
 

@@ -25,7 +25,7 @@ async def test_continue_when_another_agent_is_selected_then_it_names_all_and_ask
         one.engine.interrupt("running", "ended")
         one.nav.select("other-box")
         await press(one, "C")
-        assert "ended, running" in one.widget_text("#confirm-lines")
+        assert "in ended, Claude Code in running" in one.widget_text("#confirm-lines")
         await press(one, "enter")
         assert not one.engine.commands_of_type(ContinueStoppedAgents)
         await press(one, "C", "right", "enter")

@@ -48,7 +48,9 @@ async def test_keys_when_typed_in_one_burst_then_each_prompt_is_whole_and_none_a
         assert prompts(one.engine) == [("row:a", "1xq\nn"), ("row:b", "/clear")]
         assert not one.engine.commands_of_type(AnswerDialog)
         assert not one.engine.commands_of_type(SendMessage)
-        await one.until(lambda: not kept(one.engine) and one.widget_text("#message") == "Sent your prompt to b")
+        await one.until(
+            lambda: not kept(one.engine) and one.widget_text("#message") == "Sent your prompt to Claude Code in b"
+        )
         assert one.app.focused is one.lines
 
 
@@ -103,7 +105,10 @@ async def test_prompt_when_its_reply_is_lost_then_a_retry_has_the_same_id_and_a_
     good, scene.answers[SendPrompt] = scene.answers[SendPrompt], SendPromptResult(False, "the engine is gone")
     async with open_scene(scene) as one:
         await press(one, "r", *"go", "enter")
-        assert (typed(one), one.widget_text("#prompt-note")) == ("go", "Not sent to a: the engine is gone")
+        assert (typed(one), one.widget_text("#prompt-note")) == (
+            "go",
+            "Not sent to Claude Code in a: the engine is gone",
+        )
     scene.answers[SendPrompt] = good
     async with open_scene(scene) as one:
         await press(one, "r", "enter", "r", *"go", "enter")
@@ -124,7 +129,7 @@ async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_
         await press(one, "r", *"go", "enter", "j")
         assert kept(one.engine) == ["go"]
         answer.set()
-        await one.until(lambda: "Not sent to a: the queue is full" in one.widget_text("#message"))
+        await one.until(lambda: "Not sent to Claude Code in a: the queue is full" in one.widget_text("#message"))
         assert (typed(one), one.lines.selected_key, kept(one.engine)) == (None, "row:b", ["go"])
 
 
@@ -176,9 +181,9 @@ async def test_marked_agents_when_one_refuses_then_only_that_one_is_tried_again(
             one.nav.select(f"{name}-box")
             await press(one, "plus")
         await press(one, "r", *"hi")
-        assert "as a message to c" in one.screen_text()
+        assert "as a message to shell in c" in one.screen_text()
         await press(one, "enter")
-        assert one.widget_text("#prompt-note") == "Not sent to b: no"
+        assert one.widget_text("#prompt-note") == "Not sent to Claude Code in b: no"
         refusing.clear()
         await press(one, "enter")
         assert [to for to, _ in prompts(one.engine)] == ["row:a", "row:b", "row:b"]

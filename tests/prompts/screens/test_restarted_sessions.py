@@ -42,7 +42,7 @@ async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that
         await press(one, "r", *"go on", "escape")
         await show(one, SECOND, joined={ADDRESS: FIRST._replace(**change)})
         await press(one, "u")
-        assert "Prompt for notes~pts3" in one.screen_text()
+        assert "Prompt for Claude Code in notes~pts3" in one.screen_text()
         assert "no agent" not in one.screen_text()
         await press(one, "escape")
         one.nav.select(make_conversation_key(SECOND))
@@ -119,4 +119,4 @@ async def test_prompt_box_when_one_of_several_agents_predates_setup_then_it_is_n
     async with open_scene({}, (80, 24)) as one:
         await show(one, FIRST, SECOND._replace(door=BY_SIGNAL_FILE))
         await press(one, "g", "plus", "j", "plus", "r")
-        await one.until(lambda: "May not reach notes~pts3: started before setup? Restart it" in one.screen_text())
+        await one.until(lambda: "May not reach Claude Code in notes~pts3: started before setup?" in one.screen_text())

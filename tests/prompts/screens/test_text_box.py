@@ -140,5 +140,5 @@ async def test_older_engine_gets_a_mention_as_text_and_no_attachment(tmp_path):
         await paste(one, write_png(tmp_path / "shot.png"))
         await sees(one, "Files cannot be attached")
         await press(one, "enter")
-        await sees(one, "Not sent to a: atlas is too old")
+        await sees(one, "Not sent to Claude Code in a: atlas is too old")
         assert [command.attach for command in one.engine.commands_of_type(SendPrompt)] == [False]

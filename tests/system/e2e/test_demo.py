@@ -170,7 +170,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
 
     try:
         see(
-            "3 ask, 1 stopped, 2 done",
+            "3 ask, 1 stopped, 2 finished",
             "2 messages",
             "Crashed (exit 134)",
             "Every link works",

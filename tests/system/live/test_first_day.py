@@ -93,7 +93,7 @@ def test_first_day_with_a_session_in_plain_tmux(tmux_user, agent):
     user.expect_prompts()
     screen.wait_for_text("1 working")
     user.api.replies_allowed.set()
-    screen.wait_for_text("1 done")
+    screen.wait_for_text("1 finished")
     screen.press("Space")
     screen.until(lambda: f"│   {REPLY}" in screen.text(), "the answer in the pane")
 

@@ -74,26 +74,26 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal.wait_for_text(str(program))
     terminal.press("C-s") if keys else terminal.click("^s start")
 
-    terminal.wait_for_text("▌◆ Api")
+    terminal.wait_for_text("▌◆ asks")
     terminal.answer("rm -r build", "2", mouse=not keys)
-    terminal.wait_for_text("Api chosen 2")
+    terminal.wait_for_text("asks chosen 2")
     terminal.wait_for_text_gone("who needs you")
 
     terminal.press("x") if keys else terminal.click("x end")
-    terminal.wait_for_text("End Api?")
-    terminal.press("Right", "Enter") if keys else terminal.click(" End ", beside="Cancel")
+    terminal.wait_for_text("End asks in Api?")
+    terminal.press("Right", "Enter") if keys else terminal.click("Yes, end", beside="Cancel")
     terminal.wait_for_text("Ended by you")
 
     terminal.press("a") if keys else terminal.click("a run again")
-    terminal.wait_for_text("Run Api again?")
+    terminal.wait_for_text("Run asks in Api again?")
     terminal.wait_for_text(str(program))
-    terminal.press("Enter") if keys else terminal.click(" Run ", beside="Cancel")
-    terminal.wait_for_text("◆ Api")
+    terminal.press("Enter") if keys else terminal.click("Yes, run", beside="Cancel")
+    terminal.wait_for_text("◆ asks")
 
     terminal.press("x") if keys else end_of(terminal)
-    terminal.wait_for_text("End Api?")
+    terminal.wait_for_text("End asks in Api?")
     terminal.press("Left", "Enter") if keys else terminal.click("End and remove")
-    terminal.wait_for_text("Removed Api")
+    terminal.wait_for_text("Removed asks in Api")
     terminal.wait_for_text("No agents yet")
     terminal.until(
         lambda: not find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"), "its capsule is gone"

@@ -19,8 +19,10 @@ from tests.support.screens.scenes import open_scene
 from tests.terminals.screens.test_key_order import burst, typed
 
 
-@pytest.mark.parametrize(("keys", "shown"), [("h\r", "1 found"), ("a", "again?")], ids=["take up", "run again"])
-async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home, monkeypatch, keys, shown):
+@pytest.mark.parametrize(
+    ("keys", "shown", "start"), [("h\r", "1 found", "\r"), ("", "", "a")], ids=["take up", "run again"]
+)
+async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home, monkeypatch, keys, shown, start):
     monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
     write_transcript(comm_home.parent / "home", "claude", "/src/a", "ox")
     async with open_scene({"a": "-"}) as one:
@@ -35,6 +37,6 @@ async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home
         one.engine.answers[FindAlternativeResumeFolders] = AlternativeResumeFolders()
         await burst(one, keys)
         await one.until(lambda: shown in one.screen_text())
-        await burst(one, "\r\rjk")
+        await burst(one, f"{start}\rjk")
         assert one.nav.is_typing_into_agent_terminal
         await one.until(lambda: typed(one, "a") == "jk")

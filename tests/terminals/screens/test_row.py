@@ -147,7 +147,7 @@ async def test_key_line_when_a_row_has_ended_then_it_names_what_can_be_done_with
         assert "a run again  x remove  " in one.widget_text("#keys")
         assert "type" not in one.widget_text("#keys")
         await press(one, "x")
-        assert "Remove api?" in one.widget_text("#confirm-question")
+        assert "Remove Claude Code in api?" in one.widget_text("#confirm-question")
         await press(one, "escape")
         assert one.nav.pane.view.has_focus
 

@@ -13,8 +13,9 @@ from sot_tui.comm import registry
 from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, KeyContext
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.changes.comment_actions import CommentActions
+from sot_tui.screens.changes.navigation import DiffNavigation
 from sot_tui.screens.changes.screen import ChangesScreen
-from sot_tui.screens.dialogs.account import AccountPicker
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.details import AgentDetailsDialog
 from sot_tui.screens.dialogs.hand_over import HandOverDialog
@@ -24,8 +25,10 @@ from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.dialogs.theme import ThemePicker
 from sot_tui.screens.events import EventsScreen
+from sot_tui.screens.list.agent_actions import AgentActions
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.list.opening import OpeningActions
+from sot_tui.screens.list.pane_actions import PaneActions
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
@@ -59,7 +62,7 @@ SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
     KeyContext.WALL: TerminalGridScreen,
     KeyContext.DETAILS: AgentDetailsDialog,
     KeyContext.RENAME: NameAndNoteDialog,
-    KeyContext.ACCOUNT: AccountPicker,
+    KeyContext.ACCOUNT: HandOverDialog,
     KeyContext.HAND_OVER: HandOverDialog,
     KeyContext.QUEUE: PromptQueueDialog,
     KeyContext.PICK_AGENT: AgentPicker,
@@ -174,9 +177,15 @@ async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_let
     "action", [action for action in TABLE if action.where in SCREENS], ids=lambda a: f"{a.where.name}-{a.name}"
 )
 def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: actions.UserAction) -> None:
-    owners = [SCREENS[action.where], *[OpeningActions] * (action.where is KeyContext.AGENTS)]
+    in_list = (OpeningActions, AgentActions, PaneActions)
+    groups = {
+        KeyContext.AGENTS: in_list,
+        KeyContext.TERMINAL: in_list,
+        KeyContext.CHANGES: (CommentActions, DiffNavigation),
+    }
+    owners = [SCREENS[action.where], *groups.get(action.where, ())]
     assert sum(callable(getattr(owner, f"action_{action.name}", None)) for owner in owners) == 1
-    assert SCREENS[action.where].WHERE is action.where
+    assert SCREENS[action.where].WHERE is {KeyContext.ACCOUNT: KeyContext.HAND_OVER}.get(action.where, action.where)
 
 
 @pytest.mark.parametrize("action", actions.actions_for_context(KeyContext.EVERYWHERE), ids=lambda action: action.name)
@@ -215,6 +224,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             keys -= {"y", "n"}  # yes and no in a confirmation
         if action.name == "back" and action.where in {KeyContext.QUEUE, KeyContext.MERGE_QUEUE, KeyContext.MACHINES}:
             keys.discard("q")  # quits the dialog, which covers the dashboard
+        if action.name == "accept_task":
+            keys.discard("a")  # the review has nothing to run again
         if action.name == "confirm_alternative":
             keys.discard("A")  # labels a confirmation's third button, as y and n do the other two
         if action.where is KeyContext.PLAN and action.label:

@@ -143,7 +143,7 @@ async def test_button_when_shown_then_its_key_is_from_its_label_and_the_old_key_
         await one.until(lambda: choices == [choice])
 
 
-@pytest.mark.parametrize(("state", "variant"), [("o", "error"), ("-", "primary")], ids=["running", "ended"])
+@pytest.mark.parametrize(("state", "variant"), [("o", "error"), ("x", "primary")], ids=["running", "ended"])
 async def test_main_button_when_it_destroys_nothing_then_it_is_not_red(state, variant):
     async with open_scene({"api": state}, (80, 24)) as one:
         await press(one, "x")
@@ -152,7 +152,7 @@ async def test_main_button_when_it_destroys_nothing_then_it_is_not_red(state, va
 
 
 async def test_third_button_when_there_is_none_then_its_key_counts_as_typed_text():
-    async with open_scene({"api": "-"}, (80, 24)) as one:
+    async with open_scene({"api": "x"}, (80, 24)) as one:
         await press(one, "x")
         await one.until(lambda: "Yes, remove (y)" in one.screen_text())
         await press(one, "A", "y")
@@ -165,6 +165,6 @@ async def test_x_when_pressed_in_the_prompt_queue_then_it_asks_to_remove_the_pro
     scene.queue("api", "first")
     async with open_scene(scene, (80, 24)) as one:
         await press(one, actions.key_label_for("queue"))
-        await one.until(lambda: "Queue of api" in one.screen_text())
+        await one.until(lambda: "Queue of Claude Code in api" in one.screen_text())
         await press(one, "x")
         await one.until(lambda: "Remove this prompt from the queue?" in one.screen_text())

@@ -72,9 +72,9 @@ async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types
         await click_words(one, "✓ docs")
         assert "Nobody needs you" in one.widget_text("#top")
         await click_words(one, "backspace")
-        await click_words(one, "1 done")
+        await click_words(one, "1 finished")
         assert list(one.lines.line_keys) == ["row:docs"]
-        await click_words(one, "1 done")
+        await click_words(one, "1 finished")
         await click_words(one, "2 working")
         assert list(one.lines.line_keys) == ["row:api", "row:shop"]
         await click_words(one, "● shop", times=2)
@@ -91,16 +91,14 @@ async def test_needs_when_the_cursor_is_at_the_end_then_they_are_still_in_sight(
         assert [name for name in list(MANY_AGENTS)[:11] if name not in one.screen_text()] == []
 
 
-@given(
-    st.lists(st.sampled_from(AgentListSection), min_size=1, max_size=60), st.integers(1, 50), st.booleans(), st.data()
-)
-def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_others(sections, height, narrow, data):
+@given(st.lists(st.sampled_from(AgentListSection), min_size=1, max_size=60), st.integers(1, 50), st.data())
+def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_others(sections, height, data):
     lines, rows = (
         [AgentListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))],
         layout.AgentListRowArranger(),
     )
     for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
-        slots = rows.arrange_rows(lines, height, chosen.key, narrow=narrow)
+        slots = rows.arrange_rows(lines, height, chosen.key)
         seen = [slot.key for slot in slots if slot.kind in {ListRowKind.LINE, ListRowKind.FIRST}]
         folded = [
             int(word) for slot in slots if slot.kind is ListRowKind.FOLD for word in slot.text.split() if word.isdigit()
@@ -184,7 +182,7 @@ async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_l
         assert one.lines.line_keys[0] == one.lines.selected_key == "row:a"
         await press(one, "backspace")
         assert one.lines.line_keys[0] == one.lines.selected_key == "row:z"
-        assert "1 done" in one.widget_text("#top")
+        assert "1 finished" in one.widget_text("#top")
         assert not one.fleet.agents["z-box"].done
         await press(one, "d")
         assert "Nobody needs you" in one.widget_text("#top")
@@ -284,7 +282,7 @@ async def test_projects_when_they_have_one_name_then_the_list_tells_them_apart_a
     agents = {row.handle: was.agents[row.handle]._replace(root=row.root) for row in rows.values() if joined}
     scene.show(was._replace(rows=rows, agents=agents))
     async with open_scene(scene) as one:
-        for key, name in zip(rows, ("client-a/web", "client-b/web", "src/web~3333", "src/web~4444"), strict=True):
+        for key, name in zip(rows, ("client-a/web", "client-b/web", "/x/src/web", "/y/src/web"), strict=True):
             assert f" {name} " in one.line_of(one.lines.selected_key)
             assert f"{key} says" in one.nav.pane.view.visible_text
             await press(one, "j")
@@ -307,7 +305,7 @@ async def test_details_when_open_then_they_follow_their_agent(size, svg, txt):
 async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
     async with open_scene({"a": "* One", "b": "* Two", "c": "* Three"}, (50, 20)) as one:
         await press(one, *"+j+j+w")
-        assert "No room or no terminal here for c" in one.screen_text()
+        assert "No room or no terminal here for Claude Code in c" in one.screen_text()
 
 
 @given(st.integers(0, 4), st.integers(0, 6), st.integers(1, 6), st.integers(3, 14))
@@ -321,9 +319,7 @@ def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working
         )
         for at in range(count)
     ]
-    kinds = [
-        slot.kind for slot in layout.AgentListRowArranger().arrange_rows(lines, height, lines[0].key, narrow=False)
-    ]
+    kinds = [slot.kind for slot in layout.AgentListRowArranger().arrange_rows(lines, height, lines[0].key)]
     assert (ListRowKind.HEADING, ListRowKind.FOLD) not in pairwise(kinds)
 
 

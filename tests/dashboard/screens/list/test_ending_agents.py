@@ -85,12 +85,14 @@ async def test_agent_that_cannot_be_ended_is_named_and_stays_marked():
     async with open_scene(scene) as one:
         await mark_and_press_x(one, "api", "shop")
         await press(one, "y")
-        await one.until(lambda: one.widget_text("#message") == "Ended shop. api: it does not stop")
+        await one.until(
+            lambda: one.widget_text("#message") == "Ended Claude Code in shop. Claude Code in api: it does not stop"
+        )
         assert [line.name for line in one.nav.selection.marked_entries] == ["api"]
 
 
 async def test_ended_agent_that_runs_again_meanwhile_is_not_removed():
-    scene = Scene({"api": "-"})
+    scene = Scene({"api": "x"})
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
         del scene.viewers["api"]
@@ -101,7 +103,7 @@ async def test_ended_agent_that_runs_again_meanwhile_is_not_removed():
 
 
 async def test_confirmation_says_that_the_conversation_of_an_ended_agent_is_kept():
-    scene = Scene({"over": "-"})
+    scene = Scene({"over": "x"})
     scene.show(scene.fleet._replace(rows={"over": scene.fleet.rows["over"]._replace(is_agent=True)}))
     async with open_scene(scene) as one:
         one.nav.select("over-box")

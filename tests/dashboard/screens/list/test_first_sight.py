@@ -21,7 +21,7 @@ async def test_help_fits_one_screen_and_the_rest_is_one_key_further(key):
         assert "Show the event log" in opened.widget_text("#help-text")
 
 
-@pytest.mark.parametrize(("width", "text"), [(80, "1 asks, 1 stopped, 10 done"), (50, "1 asks, 11 more")])
+@pytest.mark.parametrize(("width", "text"), [(80, "1 asks, 1 stopped, 10 finished"), (50, "1 asks, 11 more")])
 async def test_top_bar_counts_each_kind_of_need(width, text):
     agents = {"asks": "? make", "crash": "x"} | {f"done{number}": "+ Fixed" for number in range(10)}
     async with open_scene(agents, (width, 24)) as opened:
@@ -55,6 +55,6 @@ async def test_heading_when_narrow_then_it_drops_what_the_list_says_before_any_f
         line, state = opened.nav.selected_entry, opened.app.window_state
         line = line._replace(label=line.label._replace(title="Round per line"))
         git = ("wt/tax", "3 files changed", "1 ahead of main")
-        narrow, wide = (format_pane_header(state.fleet, line, state.now(), "", width, git).plain for width in (50, 120))
-        assert narrow.strip() == "tax  Idle · 3 files changed · 1 ahead of main"
+        narrow, wide = (format_pane_header(state.fleet, line, state.now(), "", width, git).plain for width in (58, 120))
+        assert narrow.strip() == "Round per line  Idle · 3 files changed · 1 ahead of main"
         assert all(words in wide for words in ("Round per line", "wt/tax", "Claude Code", "/src/tax", "@tax-box"))

@@ -24,7 +24,7 @@ async def test_order_when_agents_change_during_marking_then_it_holds_until_the_u
     async with open_scene(AGENTS) as opened:
         await mark_one_while_others_change(opened)
         assert order(opened) == "api blog docs shop"
-        assert "1 done" in opened.screen_text()
+        assert "1 finished" in opened.screen_text()
         await press(opened, key)
         await opened.until(lambda: order(opened).startswith("shop blog"))
 
@@ -34,20 +34,6 @@ async def test_order_when_the_user_has_left_the_marks_alone_then_it_is_updated(m
         await mark_one_while_others_change(opened)
         monkeypatch.setattr(agent_list, "MARKING_HOLD_SECS", 0.0)
         await opened.until(lambda: order(opened).startswith("shop blog"))
-
-
-async def test_worktree_when_it_is_marked_then_it_has_its_full_name():
-    async with open_scene({"shop": "o", "shop-wt-cart": "o"}) as opened:
-        assert "└ cart" in opened.screen_text()
-        await press(opened, "j", "plus")
-        assert "+shop/cart" in opened.screen_text()
-
-
-async def test_worktree_when_the_agent_above_is_on_another_machine_then_it_is_not_drawn_as_its_child():
-    async with open_scene({"shop": "o", "shop-wt-cart": "o"}) as opened:
-        repository, worktree, *_ = opened.app.window_state.all_agents.entries.values()
-        assert worktree.is_worktree_or_shell_of(repository)
-        assert not worktree._replace(machine="atlas").is_worktree_or_shell_of(repository)
 
 
 async def test_headings_when_entries_are_held_then_those_that_changed_are_counted_apart():

@@ -45,7 +45,7 @@ async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_m
         assert " 2 unread" in lines["busy"]
         assert "✓ far" in lines["far"]
         assert "Offline" in lines["gone"]
-        assert "1 asks, 1 done" in opened.widget_text("#top")
+        assert "1 asks, 1 finished" in opened.widget_text("#top")
         assert not opened.widget_text("#lock-banner")
         assert set(opened.lines.line_keys[:2]) == {"asks", "ready"}
 

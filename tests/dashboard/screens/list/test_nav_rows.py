@@ -93,7 +93,7 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
         await opened.pilot.pause()
         await ask(opened, way, "x", "end")
         said = asked(opened.app)
-        assert "End Api?" in said
+        assert "End sh in Api?" in said
         for words in (
             "Stops sh and all it started",
             f"its files stay in {comm_home.parent}/src/Api",
@@ -114,7 +114,7 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
         await ask(opened, way, "x", "end")
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-other"))
         await opened.until(lambda: not opened.fleet.rows and key not in opened.lines.line_keys, "it is removed")
-        await opened.until(lambda: opened.widget_text("#message") == "Removed Api")
+        await opened.until(lambda: opened.widget_text("#message") == "Removed sh in Api")
 
 
 @WAYS
@@ -127,7 +127,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
         await opened.until(lambda: "1 2 answer" in opened.widget_text("#keys"), "the dialog")
         assert "rm -r build" in opened.screen_text()
         await (opened.pilot.press("2") if way == "keys" else click_words(opened, "2 answer"))
-        said = "Answered “No” in Api: Allow Bash?"
+        said = "Answered “No” in sh in Api: Allow Bash?"
         await opened.until(lambda: opened.widget_text("#message") == said, "the answer")
         await opened.until(lambda: opened.fleet.agents["Api-box"].state is not State.BLOCKED, "it goes on")
         await opened.until(lambda: "rm -r build" not in opened.nav.pane.view.visible_text)
@@ -135,7 +135,8 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
         shown = await opened.engine.rows.screens.read_screen(row)
         assert "chosen 2" in "".join(cell.data for cell in shown.screen.rows[0])  # type: ignore[union-attr]
         log = comm_home.parent / "state/sot/tui/events.log"
-        await opened.until(lambda: f" row in the first dashboard: {said}\n" in log.read_text(), "the log")
+        logged = said.replace("sh in ", "")
+        await opened.until(lambda: f" row in the first dashboard: {logged}\n" in log.read_text(), "the log")
 
 
 # -- on a made fleet --------------------------------------------------------------------------------------------------
@@ -143,13 +144,13 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
 
 REFUSALS = [
     ("Notes-box", "1", "Notes-box is not asking anything"),
-    ("row:ws-notes-41", "1", "Notes is not asking anything"),
+    ("row:ws-notes-41", "1", "shell in Notes is not asking anything"),
     ("Notes-box", "a", "Notes-box was started outside this dashboard"),
-    ("MyRepo-box", "a", "MyRepo is still running"),
-    ("row:ws-notes-41", "m", "Notes cannot get messages until it runs sot-tui join"),
-    ("row:ws-notes-41", "r", "Notes cannot get messages until it runs sot-tui join"),
-    ("row:ws-notes-41", "y", "Notes cannot get messages until it runs sot-tui join"),
-    ("row:ws-notes-41", "d", "Notes has no finished work to mark as seen"),
+    ("MyRepo-box", "a", "Claude Code in MyRepo is still running"),
+    ("row:ws-notes-41", "m", "shell in Notes cannot get messages until it runs sot-tui join"),
+    ("row:ws-notes-41", "r", "shell in Notes cannot get messages until it runs sot-tui join"),
+    ("row:ws-notes-41", "y", "shell in Notes cannot get messages until it runs sot-tui join"),
+    ("row:ws-notes-41", "d", "shell in Notes has no finished work to mark as seen"),
     ("row:ws-notes-41", "z", "There is nothing to snooze"),
     ("Notes-box", "x", "End it in its own terminal. Notes-box was started outside this dashboard"),
     ("operator-box", "x", "Select an agent first"),
@@ -178,7 +179,7 @@ async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_t
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
         assert app.window_state.last_outcome is not None
-        assert app.window_state.last_outcome.sentence == "MyRepo: its screen shows no dialog"
+        assert app.window_state.last_outcome.sentence == "Claude Code in MyRepo: its screen shows no dialog"
         assert not client.commands_of_type(AnswerDialog)
 
 
@@ -217,6 +218,6 @@ async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_not
         await select(pilot, "row:ws-paper-52")
         await pilot.press("a")
         assert app.window_state.last_outcome is not None
-        assert app.window_state.last_outcome.sentence == "Paper: codex not found (searched: /bin)"
+        assert app.window_state.last_outcome.sentence == "Codex in Paper: codex not found (searched: /bin)"
         assert isinstance(app.screen, AgentListScreen)
         assert not client.commands_of_type(ResumeRow)

@@ -155,7 +155,12 @@ async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_nei
     [
         ("Folder access", "Trust and continue", "trusts the folder", "Answered ask2"),
         ("Hooks need review", "Trust all and continue", "trusts the hooks", "Answered ask2"),
-        ("Folder access", "Yes, and don't ask again", "also allows later requests", "Allow ask2 from now on?"),
+        (
+            "Folder access",
+            "Yes, and don't ask again",
+            "also allows later requests",
+            "Allow Claude Code in ask2 from now on?",
+        ),
     ],
 )
 async def test_trust_takes_one_step_but_another_lasting_answer_under_its_heading_is_confirmed(

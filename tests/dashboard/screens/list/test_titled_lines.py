@@ -1,14 +1,13 @@
 """Lines with a title: what they show, and how they use the room that there is."""
 
 import pytest
-from hypothesis import given, strategies as st
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.fleet.agent_keys import make_conversation_key
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.screens import show
-from sot_tui.screens.list import columns, layout
+from sot_tui.screens.list import layout
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene, open_scene, press
 
@@ -44,28 +43,23 @@ def text_of(opened):
 @pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
 async def test_lines_when_sessions_have_titles_then_each_shows_project_title_and_words(size):
     async with open_scene(show_sessions(Scene({}), *DAY), size) as opened:
-        expected = ("api · Rate limiter", "Should anonymous", "shop · Coupon expiry", "Running pytest -q", "codex")
-        text = text_of(opened).replace("Codex", "codex")
-        assert [words for words in (*expected, "└ search · Typos", "docs · Broken links") if words not in text] == []
-        assert "tmux" in text
+        expected = ("api · Rate limiter", "Should anonymous", "shop ● Coupon expiry", "Running pytest -q", "Typos")
+        assert [words for words in (*expected, "docs · Broken links") if words not in text_of(opened)] == []
+        assert "Codex" not in text_of(opened)
 
 
 async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
     title = "Split each invoice by its tax rate, and round once for each of those rates"
     async with open_scene(show_sessions(Scene({}), *DAY, session("billing", title, WORKING)), (200, 60)) as opened:
-        assert "billing · Split each invoice by its tax rate" in text_of(opened)
-        assert "those rates Codex in tmux 2:api" in text_of(opened)
+        assert f"billing · {title}" in text_of(opened)
         assert QUESTION in text_of(opened)
-        assert "Codex in tmux 2:api" in text_of(opened)
         assert show.ELLIPSIS not in text_of(opened)
 
 
-@pytest.mark.parametrize(("name", "row"), [("Sale", "docs · Sale"), ("The big spring sale of 2027", "The big spring")])
-async def test_own_name_when_it_does_not_fit_beside_the_project_then_it_has_its_own_row(name, row):
+async def test_own_name_when_given_then_it_replaces_the_title():
     async with open_scene(show_sessions(Scene({}), DAY[3]), (150, 40)) as opened:
-        opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name=name)
-        await opened.until(lambda: name in text_of(opened))
-        assert any(text[3:].startswith(row) and name in text for text in rows_of(opened))
+        opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name="The big spring sale of 2027")
+        await opened.until(lambda: "○ The big spring sale of 2027" in text_of(opened))
 
 
 async def test_lines_when_an_activity_grows_then_no_line_moves():
@@ -81,7 +75,7 @@ def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
     lines = [
         layout.AgentListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)
     ]
-    slots = layout.AgentListRowArranger().arrange_rows(lines, 36, "k0", narrow=True)
+    slots = layout.AgentListRowArranger().arrange_rows(lines, 36, "k0")
     assert sum(slot.kind is layout.ListRowKind.SECOND for slot in slots) == 12
     assert len(slots) <= 36
 
@@ -89,24 +83,15 @@ def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
 async def test_title_when_it_is_hostile_then_it_is_inert_and_rows_keep_their_width():
     hostile = DAY[1]._replace(title="[b]\x1b]0;x\x07世界" * 20, place="tmux \x1b[2J")
     async with open_scene(show_sessions(Scene({}), hostile), (200, 60)) as opened:
-        assert "shop · [b]␛]0;x␇世界" in text_of(opened)
+        assert "● [b]␛]0;x␇世界" in text_of(opened)
         assert "\x1b" not in opened.screen_text()
-        assert next(row for row in rows_of(opened) if "shop" in row).endswith(" 1m ")
+        assert next(row for row in rows_of(opened) if "[b]" in row).endswith(" 1m ")
 
 
 async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
     async with open_scene(show_sessions(Scene({}), *DAY)) as opened:
         await press(opened, "ctrl+p", *"Broken")
         await opened.until(lambda: "Idle: Every link works again." in opened.screen_text())
-
-
-@given(st.text("a世", min_size=1, max_size=30), st.text("a 世", max_size=60), st.integers(0, 90), st.integers(20, 120))
-def test_row_when_heading_and_words_fit_together_then_neither_is_cut(name, title, length, room):
-    heading, words = columns.AgentNameAndTitle(name, title), "w" * length
-    cells = min(room, columns.choose_heading_width(heading, words, room * 2 // 5, room, narrow=False))
-    assert show.cell_width("".join(heading.fit_to_width(cells))) == cells
-    if heading.width + 1 + 2 + length <= room:
-        assert heading.width < cells <= room - 1 - length
 
 
 async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to_the_first_agent():

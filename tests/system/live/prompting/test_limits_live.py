@@ -84,8 +84,7 @@ def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversatio
     terminal = open_dashboard(120, 40)
     for words, keys in (
         ("U hand over", ["U"]),
-        ("default (now)", ["Enter"]),
-        ("Move Api to work?", ["Right", "Enter"]),
+        ("default (now)", ["C-s"]),
     ):
         terminal.wait_for_text(words)
         terminal.press(*keys)

@@ -88,7 +88,7 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     until(lambda: agent.line()["session"], agent.text)
     assert machine.run_engine_command("send_prompt", to=f"row:{agent.id}", text=TASK)["good"]
     wait_for_commit("wip")
-    terminal.wait_for_text("1 done")
+    terminal.wait_for_text("1 finished")
     terminal.press("g")
     assert not github.exchanges, "GitHub is not asked while there is no pull request"
 

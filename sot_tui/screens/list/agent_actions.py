@@ -1,0 +1,158 @@
+"""The list's actions that start, stop or change agents. Each imports its screens late."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import SetAwayMode
+from sot_tui.fleet.status.attention import is_snoozed
+from sot_tui.screens import show
+from sot_tui.screens.action_group import ActionGroup, in_worker
+from sot_tui.screens.base_screen import OPENING, BaseScreen
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.list.availability import ActionAvailability
+    from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.list.terminal_focus import TerminalFocusController
+    from sot_tui.screens.machines.connections import MachineConnections
+
+
+class AgentActions(ActionGroup):
+    def __init__(
+        self,
+        screen: BaseScreen[None],
+        selection: AgentSelection,
+        terminal: TerminalFocusController,
+        availability: ActionAvailability,
+        terminal_size: Callable[[], tuple[int, int]],
+        connections: MachineConnections | None,
+    ) -> None:
+        super().__init__(screen)
+        self.selection, self.terminal, self._availability = selection, terminal, availability
+        self.terminal_size, self.connections = terminal_size, connections
+
+    def action_pin(self) -> None:
+        line = self.selection.get_selected_entry_or_raise()
+        self.selection.lines.allow_immediate_reordering()
+        self.window_state.update_agent_marks(self.selection.identity, pinned=not line.mark.pinned)
+        self.window_state.show_success(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.caption}")
+
+    def action_copy(self) -> None:
+        handle = self.selection.get_selected_entry_or_raise().agent.address
+        self._screen.app.copy_to_clipboard(handle)
+        self.window_state.show_success(show.format_clipboard_notice(handle))
+
+    @in_worker("aside")
+    async def action_snooze(self) -> None:
+        line = self.selection.get_selected_entry_or_raise()
+        snooze = not is_snoozed(line.agent)
+        success = f"Snoozed {line.caption} until something changes" if snooze else f"{line.caption} needs you again"
+        self.window_state.show_success_or_error(
+            await self.selection.selected_agent_machine_state.set_snoozed(line.agent, snoozed=snooze),
+            success,
+        )
+
+    @in_worker("away")
+    async def action_away(self) -> None:
+        """Turn away mode on or off. It is set on every machine, because each one sends its own notifications."""
+        command, (local, *others) = SetAwayMode(not self.window_state.fleet.away), self.window_state.machines.values()
+        self.window_state.show_command_result(await local.client.run_command(command))
+        outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
+        if failed := [
+            f"{machine.machine}: {outcome.sentence}"
+            for machine, outcome in zip(others, outcomes, strict=True)
+            if not outcome.good
+        ]:
+            self.window_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")
+
+    @in_worker("new")
+    async def action_new_agent(self) -> None:
+        from sot_tui.screens.list import lifecycle
+
+        self.terminal.focus_list()
+        await lifecycle.start_agent(self._screen, self.selection, self.terminal_size())
+
+    @in_worker(OPENING)
+    async def action_machines(self) -> None:
+        from sot_tui.screens.list import lifecycle
+        from sot_tui.screens.machines.dialog import MachinesDialog
+
+        state = self.window_state
+        if self.connections is None or state.only_machine:
+            state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
+        elif name := await self._screen.push_screen_and_await_result(MachinesDialog(state, self.connections)):
+            self.terminal.focus_list()
+            await lifecycle.start_agent(self._screen, self.selection, self.terminal_size(), state.machines[name])
+
+    @in_worker(OPENING)
+    async def action_shell(self) -> None:
+        from sot_tui.screens.list import lifecycle
+
+        await lifecycle.open_shell(
+            self.selection.selected_agent_machine_state, self.selection, self.terminal, self.terminal_size()
+        )
+
+    @in_worker("leave")
+    async def action_end(self) -> None:
+        from sot_tui.screens.list import ending
+
+        await ending.end_agents(
+            self._screen,
+            self.selection.marked_or_selected_entries,
+            self._availability.explain_why_agent_cannot_be_ended,
+        )
+
+    @in_worker(OPENING)
+    async def action_run_again(self) -> None:
+        from sot_tui.screens.list import lifecycle
+
+        await lifecycle.restart_ended_agent(
+            self._screen, self.selection.get_selected_entry_or_raise(), self.terminal_size
+        )
+
+    def action_interrupt(self) -> None:
+        from sot_tui.screens.list import limits
+
+        line = self.selection.get_selected_entry_or_raise()
+        self._screen.start_worker(lambda: limits.interrupt_agent(self._screen, line))
+
+    def action_continue_agents(self) -> None:
+        from sot_tui.screens.list import limits
+
+        line, identity = self.selection.selected_entry, self.selection.identity
+        self._screen.start_worker(lambda: limits.continue_stopped_agents(self._screen, line, identity))
+
+    @in_worker(OPENING)
+    async def action_account(self) -> None:
+        from sot_tui.screens.list import limits
+
+        await limits.change_agent_account(
+            self._screen, self.selection.get_selected_entry_or_raise(), self.selection.identity
+        )
+
+    @in_worker(OPENING)
+    async def action_set_up_project(self) -> None:
+        from sot_tui.screens.dialogs.project import open_project_dialog
+        from sot_tui.screens.list.start_folder import choose_start_folder
+
+        await open_project_dialog(self._screen, *choose_start_folder(self.window_state, self.selection))
+
+    def action_set_up_terminals(self) -> None:
+        self._open_hook_or_push_setup(hooks=True)
+
+    def action_set_up_phone(self) -> None:
+        self._open_hook_or_push_setup(hooks=False)
+
+    @in_worker(OPENING)
+    async def _open_hook_or_push_setup(self, *, hooks: bool) -> None:
+        from sot_tui.screens.dialogs import set_up
+
+        if self.window_state.home is None:
+            self.window_state.show_error("Nothing can be set up from this window")
+        else:
+            await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(
+                self._screen.app, self.selection.selected_agent_machine_state
+            )

@@ -1,0 +1,159 @@
+"""Decides what each line of the list is called, and how lines are grouped. No I/O.
+
+A project is named once for each run of its lines: above a group, or before a single line's title. With one project it
+is not named at all. A task that builds on another is listed below it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import Counter, defaultdict
+from itertools import groupby, pairwise
+from typing import TYPE_CHECKING
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.labels import SEPARATOR
+from sot_tui.fleet.overview import AgentListSection
+from sot_tui.screens import show
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Mapping, Sequence
+
+    from sot_tui.fleet.labels import Project
+    from sot_tui.fleet.overview import AgentListEntry, SortKey
+
+MIN_TITLE_CELLS = 30
+"""A state is shortened, and a project gets a row of its own, before a title has less than this."""
+_SHORT_STATE_CELLS, _MAX_DEPTH = 8, 3
+_WORD = re.compile(r"[\u2e80-\ud7af]|[^\s/\u2e80-\ud7af]+[\s/]*|[\s/]+")
+"""A word with the gap after it. A part of a path counts as one, and so does a character of a script without gaps."""
+
+
+class Heading(NamedTuple):
+    """What a line is called. All of it is sanitised."""
+
+    parts: tuple[str, ...]
+    """The title, split before each word in which it departs from a title that began like it."""
+    prefix: str = ""
+    """The project, or the sign that it follows a line above."""
+    suffix: str = ""
+    """The pin, and what tells it from a line with the same title."""
+    group: str = ""
+    """The project to name in a row above this line."""
+
+    @property
+    def width(self) -> int:
+        return show.cell_width(self.prefix + "".join(self.parts) + self.suffix)
+
+    @property
+    def least_width(self) -> int:
+        return min(self.width, show.cell_width(self.prefix + self.suffix) + MIN_TITLE_CELLS + 1)
+
+    def fit_title(self, cells: int) -> str:
+        """Shorten the title. Words that it shares with other titles go first, if they would hide the rest."""
+        *shared, own = self.parts
+        wanted = min(show.cell_width(own), cells // 2)
+        for at in sorted(range(len(shared)), key=lambda at: -len(shared[at])):
+            words = _WORD.findall(shared[at])
+            while words[1:] and show.cell_width("".join(shared)) + wanted > cells:
+                words.pop()
+                shared[at] = "".join(words).rstrip() + show.ELLIPSIS
+        return show.fit_to_width("".join(shared) + own, cells).rstrip()
+
+
+def put_followers_below(
+    order: Sequence[str], lines: Mapping[str, AgentListEntry], places: Mapping[str, SortKey]
+) -> list[str]:
+    """Move each started task below the one that it builds on, if both are equally urgent."""
+    owners = {(lines[key].machine, lines[key].folder, places[key][:2]): key for key in reversed(order)}
+    followers = defaultdict(list)
+    for key in order:
+        line = lines[key]
+        is_movable = line.follows and places[key][0] is not AgentListSection.PLANNED
+        followers[owners.get((line.machine, line.follows, places[key][:2]), "") if is_movable else ""].append(key)
+    arranged, pending = [], followers[""][::-1]
+    while pending:
+        arranged.append(pending.pop())
+        pending += reversed(followers[arranged[-1]])
+    return list(dict.fromkeys((*arranged, *order)))  # branches that are based on each other are not lost
+
+
+def name_projects(lines: Iterable[AgentListEntry]) -> dict[Project, str]:
+    """Return what tells each project from the others, such as `api on atlas`. Empty if there is only one."""
+    projects = {line.project for line in lines if not line.agent.is_user}
+    has_machines = len({project.machine for project in projects}) > 1
+    spellings = {
+        project: (project.name, os.path.join(os.path.basename(os.path.dirname(project.folder)), project.name))
+        for project in projects
+    }
+    uses = Counter((project.machine, name) for project, names in spellings.items() for name in set(names))
+    names = {}
+    for project in projects if len(projects) > 1 else ():
+        name = next((name for name in spellings[project] if uses[project.machine, name] == 1), project.folder)
+        machine = f" on {project.machine}" if has_machines and project.machine else ""
+        names[project] = show.sanitize((name or project.name) + machine)
+    return names
+
+
+def build_headings(
+    lines: Sequence[tuple[AgentListSection, AgentListEntry]], projects: Mapping[Project, str], width: int
+) -> dict[str, Heading]:
+    """Return the headings of these lines, which are in list order, by identity."""
+    titles = {line.identity: show.sanitize(line.title) for _, line in lines}
+    parts, headings = _split_where_they_differ(set(titles.values())), {}
+    alike = defaultdict(list)
+    for _, line in lines:
+        alike[line.project, titles[line.identity]].append(line)
+    suffixes = {key: text for twins in alike.values() if twins[1:] for key, text in _tell_apart(twins).items()}
+    for (_, project), members in groupby(
+        lines, lambda item: (item[0], None if item[1].agent.is_user else item[1].project)
+    ):
+        run, name = [line for _, line in members], projects.get(project, "") if project else ""
+        ancestors: list[str] = []
+        for line in run:
+            while ancestors and not (line.follows and ancestors[-1] == line.follows):
+                ancestors.pop()
+            prefix = f"{'└':>{min(len(ancestors), _MAX_DEPTH)}} " if ancestors else ""
+            suffix = suffixes.get(line.identity, "") + " *" * line.mark.pinned
+            headings[line.identity] = Heading(parts[titles[line.identity]], prefix, suffix)
+            ancestors.append(line.folder)
+        if name:
+            first = headings[run[0].identity]
+            inline = _add_project(first, run[0], name)
+            fits = not run[1:] and (not run[0].label.title or inline.least_width + _SHORT_STATE_CELLS <= width)
+            headings[run[0].identity] = inline if fits else first._replace(group=name)
+    return headings
+
+
+def _add_project(heading: Heading, line: AgentListEntry, project: str) -> Heading:
+    if not line.label.title and line.is_named_after_project:
+        heading = heading._replace(
+            parts=("agent",) if line.label.agent else heading.parts
+        )  # the project tells it apart
+    elif not line.label.title:
+        return heading._replace(parts=(show.sanitize(line.name),))  # such as `shop/search@atlas`
+    return heading._replace(prefix=project + SEPARATOR)
+
+
+def _tell_apart(twins: Sequence[AgentListEntry]) -> dict[str, str]:
+    """Return a suffix for each of the lines that have one title: their vendors, else places, else names."""
+    for texts in zip(*((line.label.kind, line.label.place, line.short_name) for line in twins), strict=True):
+        if len(set(texts)) == len(twins):
+            break
+    return {line.identity: f" ({show.sanitize(text)})" for line, text in zip(twins, texts, strict=True) if text}
+
+
+def _split_where_they_differ(titles: Collection[str]) -> dict[str, tuple[str, ...]]:
+    words = {title: _WORD.findall(title) for title in titles}
+    continuations = defaultdict(set)
+    for title, own in words.items():
+        at = 0
+        for word in own:
+            continuations[title[:at]].add(word)
+            at += len(word)
+    parts = {}
+    for title in titles:
+        cuts = [at for at in range(1, len(title)) if len(continuations.get(title[:at], ())) > 1]
+        parts[title] = tuple(title[start:end] for start, end in pairwise((0, *cuts, len(title))))
+    return parts

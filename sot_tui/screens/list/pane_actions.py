@@ -1,0 +1,105 @@
+"""The list's actions that go to an agent: into its terminal or tmux pane, or to another view of it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.fleet.values import State
+from sot_tui.screens.action_group import ActionGroup, in_worker
+from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.conversation.values import transcript_for_agent
+from sot_tui.screens.list import jumping
+
+if TYPE_CHECKING:
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.list.seen import SeenWorkTracker
+    from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.list.terminal_focus import TerminalFocusController
+    from sot_tui.screens.terminal.pane import AgentPane
+
+
+class PaneActions(ActionGroup):
+    def __init__(
+        self,
+        screen: BaseScreen[None],
+        selection: AgentSelection,
+        terminal: TerminalFocusController,
+        pane: AgentPane,
+        seen: SeenWorkTracker,
+    ) -> None:
+        super().__init__(screen)
+        self.selection, self.terminal, self.pane, self._seen = selection, terminal, pane, seen
+        self._has_jumped = False
+
+    def action_open(self, *, types: bool = True) -> None:
+        from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen  # noqa: PLC0415  (not in the first frame)
+
+        line = self.selection.get_selected_entry_or_raise()
+        if line.agent.has_remote_terminal:
+            self._screen.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.address))
+        elif line.agent.row or not types:
+            self.terminal.enter_terminal(types=types)
+        elif session := self.selection.selected_external_session:
+            self._jump_to_tmux_pane(line, session)
+        elif line.agent.is_registered:
+            self._screen.call_next(self._screen.action_act, "messages")
+
+    def action_scroll_back(self) -> None:
+        self.action_open(types=False)
+
+    action_type, action_to_terminal = action_open, action_scroll_back
+
+    @in_worker("jump")
+    async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
+        if line.state is State.ENDED:
+            self.window_state.show_error(
+                f"{line.caption} has ended. Press {key_label_for('history')} to resume its conversation"
+            )
+        elif not jumping.can_jump_to_tmux_pane(self._screen.app, session):
+            if not self.pane.display and self.pane.shows_conversation:
+                self.terminal.enter_terminal()
+            self.window_state.show_success(jumping.explain_how_to_attach_to_session(line.caption, session))
+        else:
+            outcome = await jumping.jump_to_tmux_pane(
+                self._screen.app, line.caption, session, show_way_back=not self._has_jumped
+            )
+            if outcome.good:
+                self._has_jumped = True
+                self._seen.mark_seen(line, explicit=False)
+            else:
+                self.window_state.show_command_result(outcome)
+
+    def action_to_list(self) -> None:
+        self.terminal.focus_list()
+
+    def action_zoom(self) -> None:
+        self.terminal.toggle_full_screen()
+
+    def action_wall(self) -> None:
+        self.terminal.open_terminal_grid()
+
+    def action_switch_view(self) -> None:
+        """Switch the pane between the agent's terminal and its conversation.
+
+        An agent running outside the dashboard has no terminal to show, so its conversation is focused instead.
+        """
+        is_outside = self.selection.selected_external_session is not None
+        if not is_outside and self.pane.shows_result and self.pane.display:
+            self.pane.leave_result()
+        elif not is_outside:
+            has_log = transcript_for_agent(self.window_state, self.selection.selected_entry) is not None
+            self.pane.show_conversation_or_terminal(
+                to_conversation=has_log and not (self.pane.shows_conversation and self.pane.display)
+            )
+        if is_outside or not self.pane.display:
+            self.terminal.enter_terminal(types=False)
+        self._screen.refresh_on_clock_tick()
+        self._screen.update_key_hint_line()
+
+    def action_tool_calls(self) -> None:
+        self.pane.conversation.toggle_tool_calls()
+
+    def action_search(self) -> None:
+        self.pane.open_search()
