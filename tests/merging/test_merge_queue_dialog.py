@@ -44,7 +44,7 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
 
     async with joined_dashboard(comm_home, (120, 40)) as opened:
         await mark_and_plan(opened, work)
-        await sees(opened, "8 land together, after one check", '"b1" conflicts with main in left')
+        await sees(opened, "8 land together, after one check", "“b1” conflicts with main in left")
         assert "Method" not in opened.screen_text()
         await opened.pilot.press("ctrl+s")
         await sees(opened, "7 merged, 3 not merged", "r sends this prompt")
@@ -76,7 +76,7 @@ async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_
     before = project.tip("main")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         await mark_and_plan(opened, "ab")
-        await sees(opened, '1 stays: "b" conflicts with "a" in same')
+        await sees(opened, "1 stays: “b” conflicts with “a” in same")
         await opened.pilot.press("ctrl+s")
         await sees(opened, "2 running", "pid ")
         pid = int(opened.screen_text().split("pid ")[1].split()[0])
@@ -151,11 +151,11 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
             opened.nav.select(name)
             await opened.pilot.press("plus")
         await opened.pilot.press("M")
-        await sees(opened, "Merge 2 tasks into main?", '"b" conflicts with "a" in shop.py', "Cancel (n) Yes, merge (y)")
+        await sees(opened, "Merge 2 tasks into main?", "“b” conflicts with “a” in shop.py", "Cancel (n) Yes, merge (y)")
         await opened.pilot.press("S")
         await sees(opened, "1 lands, without a check", "nothing to merge until the work in wt/a is committed")
         await opened.pilot.press("S", "I")
-        await sees(opened, "● commit first", '"b" conflicts with "a" in shop.py', "Commits 1 uncommitted file")
+        await sees(opened, "● commit first", "“b” conflicts with “a” in shop.py", "Commits 1 uncommitted file")
         assert "None" not in opened.screen_text()
         await opened.pilot.press("ctrl+s")
         await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
@@ -175,7 +175,7 @@ async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are
     async with joined_dashboard(comm_home, (120, 50)) as opened:
         await mark_and_plan(opened, "ab")
         await opened.pilot.press("S")
-        await sees(opened, 'Conflicts of "a" are not known')
+        await sees(opened, "Conflicts of “a” are not known")
         assert "None" not in opened.screen_text()
 
 

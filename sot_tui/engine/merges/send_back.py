@@ -13,7 +13,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.planned.conditions import NEXT_TURN, NOW, StartCondition
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work.merge.send_back import ReturningTask, prepare_round
+from sot_tui.work.conflicts.send_back import ReturningTask, prepare_round
 
 
 @command_handler(SendBackTasks, log=EventTopic.MERGE)

@@ -76,8 +76,10 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
         return CommandOutcome.failure(fault)
     if not staying or outputs[failed].is_conflict is None:
         return await send_fix_prompt(machine, failed.agent, outputs[failed].fix_prompt, failed.id)
+    lines = ((machine.find_agent_list_entry(merge.agent), merge) for merge in staying)
+    reasons = (f"{line.caption if line else merge.name}: {merge.text}" for line, merge in lines)
     facts = (
-        *((str(number), f"{merge.name}: {merge.text}") for number, merge in enumerate(staying, 1)),
+        *((str(number), reason) for number, reason in enumerate(reasons, 1)),
         ("", "Those that change the same files go one after the other, each on top of the last. They return checked."),
     )
     question = machine.prefix_title_with_machine(f"Send {len(staying)} tasks back to their agents?")

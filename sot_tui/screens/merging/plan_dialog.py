@@ -166,7 +166,7 @@ class MergeDialog(YesNoDialog[bool]):
         is_first_plan = not self._proposal.method
         self._proposal.set_merge_previews(result.previews)
         lines = filter(None, (self.window_state.find_agent_list_entry(item.agent) for item in result.previews))
-        self._proposal.names = {line.agent.id: line.name for line in lines}
+        self._proposal.names = {line.agent.id: line.title for line in lines}
         if is_first_plan and self._proposal.method == PULL_REQUEST:
             if not self._prefers_local and self.is_active:
                 self._switch_to_pull_request()

@@ -9,6 +9,7 @@ from textual.content import Content
 
 from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
 from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
+from sot_tui.fleet.overview import quote_title
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
@@ -277,7 +278,7 @@ class MergeProposal:
 
     def _render_summary(self, width: int) -> list[Content]:
         forecasts, merges = self.forecasts, self.planned_merges
-        names = {item.agent: f'"{self.names.get(item.agent) or item.name}"' for item in self.previews}
+        names = {item.agent: quote_title(self.names.get(item.agent) or item.name) for item in self.previews}
         secs = max((merge.preview.check_secs for merge in merges), default=0)
         check = describe_check(is_checked=any(merge.shown.check for merge in merges), secs=secs)
         is_together = all(merge.preview.forecast for merge in merges)

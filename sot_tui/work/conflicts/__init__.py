@@ -1,1 +1,1 @@
-"""Resolves the conflicts that need no judgement: entries added to a changelog, and lock files."""
+"""Resolves changelogs and lock files without an agent, and sends the other conflicts back in order."""

@@ -6,9 +6,9 @@ import pytest
 
 from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
 from sot_tui.work.conflicts import lock_files
+from sot_tui.work.conflicts.send_back import StayingTask, chain_tasks
 from sot_tui.work.merge.landing import find_first_failure
 from sot_tui.work.merge.messages import add_task
-from sot_tui.work.merge.send_back import StayingTask, chain_tasks
 
 
 def land(count, fails):

@@ -2,6 +2,7 @@
 
 from itertools import product
 
+from sot_tui.base.git.landing import LandingForecast
 from sot_tui.engine.client import (
     MergeOutputTail,
     MergePreview,
@@ -54,12 +55,18 @@ def describe(name, method, clean, commits):
 def preview(key):
     name = key.removeprefix("row:shop-wt-")
     folder, leftovers = f"/src/shop-wt-{name}", "1" * (name == "coupons")
+    forecast = LandingForecast(changelogs=("CHANGELOG.md",), merged_changelogs=("CHANGELOG.md",))
+    if describe(name, "merge", clean=True, commits=False).has_conflicts:
+        forecast = LandingForecast(("shop/tax.py",), ("row:shop-wt-coupons",))
     choices = product(("merge", "squash", "rebase"), (True, False), {False, bool(leftovers)})
     return MergePreview(
         key, f"shop/{name}", folder,
-        UserConfirmedMergePlan(key, name, folder, "/src/shop", f"wt/{name}", "1" * 40, "main", uncommitted=leftovers),
+        UserConfirmedMergePlan(
+            key, name, folder, "/src/shop", f"wt/{name}", "1" * 40, "main", check="pytest", uncommitted=leftovers
+        ),
         descriptions=tuple(describe(name, *choice) for choice in choices), default_method="merge",
         commit_message="Update notes.md", branches=("main", "release/2.4", "wt/tax"), can_open_pull_request=True,
+        forecast=forecast, forecast_if_committed=forecast, check_secs=41,
     )  # fmt: skip
 
 
