@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.engine.client import (
     CommandOutcome,
@@ -148,6 +149,13 @@ async def _list_branches(
     context: CommandContext, command: command_types.ListBranches
 ) -> command_types.BranchSuggestions:
     return await context.in_thread(partial(new_row.list_branches, context.environ, command.folder))
+
+
+@command_handler(command_types.ListShellWarnings, rescan=False)
+async def _list_shell_warnings(context: CommandContext, command: command_types.ListShellWarnings) -> CommandOutcome:
+    read_shell = context.get(CallerEnvironmentResolver).read_shell
+    shell = await read_shell(command.asker, command.folder, catalog.SHELL.key, preview=True)
+    return CommandOutcome(good=True, sentence=". ".join(shell.notes))
 
 
 @command_handler(command_types.ListFolders, rescan=False)

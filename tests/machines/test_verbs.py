@@ -141,6 +141,18 @@ def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(
     assert any(one["what"] == "machines" and "No route" in one["fact"] for one in findings["findings"])
 
 
+def test_plan_for_a_machine_then_it_and_its_hints_name_that_machine(atlas, laptop):
+    program = atlas.home / ".local/bin/claude"
+    program.parent.mkdir(parents=True, exist_ok=True)
+    program.touch(0o755)
+    result = laptop(
+        "spawn", "atlas:api", "--task", "x", "--when", time.strftime("%H:%M", time.localtime(time.time() + 9000))
+    )
+    assert result.stdout.startswith("On atlas:")
+    assert "sot-tui --on atlas despawn" in result.stdout
+    assert "this machine" not in f"{result.stdout}{result.stderr}".lower()
+
+
 def test_spawn_on_a_machine_then_that_machine_judges_the_folder(atlas, laptop):
     assert "atlas: " in laptop("spawn", "atlas:missing", "--agent", "none", code=1).stderr
     assert "On atlas: started" in laptop("spawn", "atlas:api", "--agent", "none").stdout

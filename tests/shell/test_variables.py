@@ -1,11 +1,14 @@
 """Agents and a project's commands get what the user's real shell has in the project."""
 
+import asyncio
 import os
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.rows import environment_origin
 from sot_tui.work.shell import running
 from sot_tui.work.shell.commands import prepare_command
@@ -57,6 +60,18 @@ def test_what_the_user_unset_at_their_prompt_stays_unset(user):
         pid = int(shell.stdout.readline())
         environ = environment_origin.resolve_agent_environment(get_current_comm_home(), user.environ, pid)
     assert "API_KEY" not in user.ask(**environ).call.environ
+
+
+@only_bash
+async def test_dashboard_is_told_what_the_shell_would_not_give(user):
+    user.use_direnv("export DATABASE=shop", allowed=False)
+    core = SimpleNamespace(
+        home=get_current_comm_home(), environ=user.environ, pool=SimpleNamespace(run=asyncio.to_thread)
+    )
+    resolver = CallerEnvironmentResolver(core)
+    first, second = [await resolver.read_shell(0, str(user.project), "none", preview=True) for _ in range(2)]
+    assert "direnv allow" in first.notes[0]
+    assert second is first
 
 
 def test_command_runs_in_the_shell_only_if_it_needs_a_function(user):

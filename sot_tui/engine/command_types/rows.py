@@ -210,6 +210,13 @@ class ListBranches(Command[BranchSuggestions], name="list_branches", access=READ
     folder: str
 
 
+@frozen
+class ListShellWarnings(UsesCallerEnvironment, Command[CommandOutcome], name="list_shell_warnings"):
+    """Say what an agent in a folder would not get from the user's shell. The sentence is empty if it would get all."""
+
+    folder: str
+
+
 FOLDERS_LIMIT = 50
 """The most folders in one result; the user types more to narrow them down."""
 

@@ -92,7 +92,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     if command.tries > 1:
         how += f" Each task has up to {command.tries} tries."
     if command.review:
-        how += " After a pass, the task and its code go to the reviewer's vendor, Anthropic or OpenAI."
+        how += " After a pass, the task and its code go to the reviewer's provider."
     shown = tasks[command.shown - 1].text if 0 < command.shown <= len(tasks) else ""
     return TaskPlan(True, how, tuple(task._replace(text=task.title) for task in tasks), warnings, draft.reading, shown)
 

@@ -67,11 +67,17 @@ class StartAgentDialog(Dialog[str]):
     OFFERS = True
 
     def __init__(self, window_state: WindowState, folder: str, size: tuple[int, int]) -> None:
+        form = self._form = window_state.form = window_state.form or StartAgentForm()
+        has_other_machine = form.is_draft and form.machine != window_state.machine
+        if has_other_machine and form.machine in window_state.machines:
+            window_state, folder = window_state.machines[form.machine], ""
         super().__init__(window_state)
-        self._form = window_state.form = window_state.form or StartAgentForm()
+        is_lost = has_other_machine and form.machine != window_state.machine
+        self._error = f"This draft was for {form.machine}, which is no longer connected" * is_lost
         self._form.select_machine(window_state.machine, folder)
         self._form.prefill_folder(folder)
-        self._terminal_size, self._error = size, ""
+        self._form.is_folder_from_draft |= has_other_machine
+        self._terminal_size = size
         self._fields = StartFormFields(self, self._form, self._redraw)
         self._suggestions = self._fields.suggestions
         self._task_box = _TaskField(self.WHERE, self._list_destinations, self._form.task, id="spawn-task")
@@ -192,6 +198,7 @@ class StartAgentDialog(Dialog[str]):
             ("Starting …" * self._fields.is_starting, "$faint"),
             (self._error, "b $error"),
             (warning, "b $warning"),
+            (self._suggestions.shell_warning, "$warning"),
         )
         text, style = next((one for one in notes if one[0]), (note, "$second"))
         result = self.get_cached_child("spawn-result", show.SanitizedTextWidget)

@@ -35,7 +35,7 @@ AGENTS = (
 """The programs that are always offered. Other agents are added if they are installed."""
 _HINTS = {
     "folder": "The project's path",
-    "account": "The default account",
+    "account": "The one that your shell chooses",
     "command": "A program and its arguments",
     "arguments": "Optional, such as --model NAME",
     "branch": "",

@@ -15,6 +15,7 @@ from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow, format_command_failure
+from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned.task_list import is_clearly_list, parse_list_path
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -97,6 +98,10 @@ class StartAgentForm:
         return self.agent not in {catalog.SHELL.key, "command"}
 
     @property
+    def is_draft(self) -> bool:
+        return self.folder != self.prefilled or bool(self.task or self.name or self.command or self.branch)
+
+    @property
     def is_list(self) -> bool:
         return is_clearly_list(self.task[:20_000]) or bool(parse_list_path(self.task[:1000]))
 
@@ -111,8 +116,7 @@ class StartAgentForm:
 
     def prefill_folder(self, folder: str) -> None:
         """Prefill the folder, defaulting to the working directory. A form that the user has edited keeps its folder."""
-        untouched = self.folder == self.prefilled and not (self.task or self.name or self.command or self.branch)
-        if untouched or not self.folder:
+        if not self.is_draft or not self.folder:
             self.folder = self.prefilled = self._choose_default_folder(folder)
             self.visited_location = self.keeps_worktree = False
         self.is_folder_from_draft = self.folder.rstrip("/") != self._choose_default_folder(folder).rstrip("/")
@@ -235,7 +239,7 @@ def explain_start_failure(
         "no_such_path": ("folder", f"There is no folder {request.root}{there}"),
         "not_a_directory": ("folder", f"{request.root} is not a folder"),
         "state_root_inside_project": ("folder", "This folder contains sot-tui's own files. Choose a project folder"),
-        "registry_unread": ("", "The address book cannot be read. Run sot-tui doctor"),
+        "registry_unread": ("", name_machine("The address book cannot be read. Run sot-tui doctor", machine)),
         "no_worktree": (
             "base" if request.base and result.is_base_missing else "branch",
             f"Could not create the worktree: {result.sentence}",

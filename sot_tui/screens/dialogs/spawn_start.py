@@ -124,7 +124,7 @@ class AgentStarter:
         line = machine.find_agent_list_entry(key)
         started = f"Started {line.name if line else 'an agent'}"
         if result.warnings:
-            machine.show_error(f"{started} from {result.base}; {'; '.join(result.warnings)}")
+            machine.show_error("; ".join((f"{started}{result.base and f' from {result.base}'}", *result.warnings)))
         else:
             machine.show_success(f"{started} in {folder}{result.base and f', from {result.base}'}")
         return key

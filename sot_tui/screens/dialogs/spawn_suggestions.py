@@ -15,7 +15,7 @@ from textual.containers import Horizontal
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.base.user_input import RemoteEnvironmentVariables
 from sot_tui.comm.names import is_file_safe_handle
-from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders
+from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders, ListShellWarnings
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING
@@ -72,6 +72,8 @@ class StartFormSuggestions:
         self._branches = BranchSuggestions()
         self._branches_project = ""
         """The project for which `_branches` was requested."""
+        self._shell_warnings: dict[tuple[str, str], str] = {}
+        """By machine and project."""
         self._autocompletes: dict[str, Autocomplete] = {}
 
     def attach_to_fields(self) -> None:
@@ -145,6 +147,20 @@ class StartFormSuggestions:
             agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))
             self.folders, self.listed_path = replace(folders, agents=agents), typed
             self._on_folders_loaded()
+            if folders.in_git and (key := (machine.machine, folders.project)) not in self._shell_warnings:
+                self._shell_warnings[key] = ""
+                self._start_worker(partial(self._load_shell_warning, machine, folders.project), "shell")
+
+    async def _load_shell_warning(self, machine: WindowState, project: str) -> None:
+        outcome = await machine.client.run_command(ListShellWarnings(project))
+        if outcome.good and outcome.sentence and self._dialog.is_open:  # an older engine does not know the command
+            self._shell_warnings[machine.machine, project] = outcome.sentence
+            self._on_branches_loaded()
+
+    @property
+    def shell_warning(self) -> str:
+        """What an agent in the form's project would not get from the user's shell."""
+        return self._shell_warnings.get((self._dialog.window_state.machine, self.project), "")
 
     def load_branches_in_background(self) -> None:
         """Fetch the branches of the project in the folder field, unless they have been requested already."""

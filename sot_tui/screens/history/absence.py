@@ -82,7 +82,7 @@ class AbsenceSection:
 
     def __init__(self, machine: WindowState, turns: Sequence[FinishedTask], terms: tuple[str, ...]) -> None:
         absence, self._terms = find_absence(machine), terms
-        self._title = morning.format_absence(absence, machine.now())
+        self._title = machine.prefix_title_with_machine(morning.format_absence(absence, machine.now()))
         results = morning.list_results(machine.fleet, absence, machine.now())
         by_id = {result.agent.id: result for result in results if result.agent}
         lines = machine.agents_on_this_machine.entries.items()

@@ -16,6 +16,7 @@ from textual.content import Content
 from textual.widgets import Button
 
 from sot_tui.agents import catalog
+from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.planned.task_list import BY_USER, MEANINGS, NESTINGS, PHASES, RUNS, ListLine, ListReport, TaskList
@@ -156,7 +157,10 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             *[""] * _NOTE_ROWS,
         ]
         notes = [Content.styled(line, style) for line in rows[: _NOTE_ROWS if plan.warnings or note else 0]]
-        notes += [Content.styled(line, "$faint") for line in show.wrap_text(show.sanitize(plan.sentence), width)]
+        notes += [
+            Content.styled(line, "$faint")
+            for line in show.wrap_text(show.sanitize(name_machine(plan.sentence, self.window_state.machine)), width)
+        ]
         self.set_widget_text("plan-head", Content("\n").join(head))
         self.set_widget_text("plan-notes", Content("\n").join(notes))
         room = max(1, self.app.size.height - _FRAME_ROWS - len(head) - len(notes) + 1)
@@ -165,7 +169,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def _describe_remedy(self, warning: PlanWarning) -> str:
         if warning.topic not in _REMEDIES or (warning.remedy and warning.topic != topics.TRUST):
-            return warning.remedy
+            return name_machine(warning.remedy, self.window_state.machine)
         if warning.topic == topics.MODE and self.explain_why_action_unavailable("mode"):
             return "Check its own settings"
         return f"Press {key_label_for('settle', self.WHERE)} to {_REMEDIES[warning.topic]}"

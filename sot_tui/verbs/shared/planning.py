@@ -13,6 +13,7 @@ from sot_tui.base.errors import ExitCode, RefusedError, SotError, UsageError
 from sot_tui.base.json_values import JsonDecodingError, decode_stored_or_none, decode_value, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line, sanitize_lines
+from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import format_condition, parse_condition
 from sot_tui.fleet.planned.task_list import MEANINGS, NESTINGS, RUNS, ListedTask, ListLine, ListReport, TaskList
@@ -62,6 +63,7 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
         raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
     if bool(request.task.strip()) == ("--tasks" in values):
         raise UsageError("give either --task or --tasks")
+    there = machine.name if machine else ""
     source = _read_list(args, is_local=machine is None)
     fields = {
         "tasks": [] if source else [encode_value(ListedTask(request.task))],
@@ -90,14 +92,15 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
         may_ask = os.isatty(0) and not args.has_option("--yes", "--dry-run")
         if may_ask:
             _settle_project(engine, fields["root"])
-        count = _print_plan(_preview(engine, fields), now)
+        count = _print_plan(_preview(engine, fields), now, there)
         if args.has_option("--dry-run"):
             return ExitCode.OK
         if may_ask and count > 1 and not _ask("Go ahead?"):
             raise RefusedError("nothing was planned")
         planned = _decode(engine.run_command("plan_tasks", id=os.urandom(12).hex(), **fields)).tasks
     cancel = f"{planned[-1].listed_as if planned else 'NAME'}{' --list' * (count > 1)}"
-    print_result(sanitize_line(f"Planned {count} task{'s' * (count > 1)}. To cancel: sot-tui despawn {cancel}"))
+    done = f"Planned {count} task{'s' * (count > 1)}{there and f' on {there}'}. To cancel: sot-tui despawn {cancel}"
+    print_result(sanitize_line(name_machine(done, there)))
     return ExitCode.OK
 
 
@@ -164,9 +167,11 @@ def _settle_project(engine: LocalEngineClient | RemoteDaemonSession, folder: str
             engine.run_command("save_project_settings", folder=folder, answer=encode_value(question.proposed))
 
 
-def _print_plan(plan: _Plan, now: float) -> int:
+def _print_plan(plan: _Plan, now: float, machine: str) -> int:
     """Return the number of tasks. Raises UsageError if there is none, or if the list's shape does not decide."""
     reading, tasks = plan.reading, iter(plan.tasks)
+    if machine:
+        print_result(f"On {machine}:")
     for line in reading.lines if reading else [ListLine(0, "")] * len(plan.tasks):
         text = f"left out, {line.left_out}: {line.title}" if line.left_out else line.title
         if line.is_task and (task := next(tasks, None)):
@@ -183,12 +188,12 @@ def _print_plan(plan: _Plan, now: float) -> int:
             f" Nested items, as on line {reading.first_nested}, are {MEANINGS.get(reading.source.nested)} (--nested)."
         )
         print_result(f"To be run: {MEANINGS.get(reading.source.run)} (--run).{nested * bool(reading.first_nested)}")
-    print_result(sanitize_line(plan.sentence, 600))
+    print_result(sanitize_line(name_machine(plan.sentence, machine), 600))
     for warning in sorted(plan.warnings, key=lambda warning: warning.topic in topics.DOUBTS):
         text = sanitize_line(f"{warning.problem}. {_describe_remedy(warning, plan.tasks[0].agent)}", 600)
         if warning.topic in topics.DOUBTS:
             raise UsageError(text)
-        print_stderr(f"warning: {text}")
+        print_stderr(f"warning{machine and f' on {machine}'}: {name_machine(text, machine)}")
     return len(plan.tasks)
 
 

@@ -16,10 +16,12 @@ from textual.widgets import Input, TextArea
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
     BranchSuggestions,
+    CommandOutcome,
     CreateRow,
     FolderSuggestions,
     ListBranches,
     ListFolders,
+    ListShellWarnings,
     StartRowResult,
 )
 from sot_tui.fleet.roster import get_roster
@@ -568,3 +570,11 @@ async def test_paste_when_it_is_long_then_it_is_taken_whole_or_not_at_all(chars,
         await pilot.press(*["ctrl+s"] * bool(kept))
         assert ("at most 100,000" if kept else "Not pasted") in str(app.screen.query_one("#spawn-result").content)
         assert not client.commands_of_type(CreateRow)
+
+
+async def test_form_when_the_shell_cannot_be_honoured_then_it_says_so_before_the_start():
+    async with open_scene({"a": "o"}, (80, 24)) as opened:
+        opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
+        opened.engine.answers[ListShellWarnings] = CommandOutcome(good=True, sentence="Run direnv allow")
+        await press(opened, "n")
+        await opened.until(lambda: "Run direnv allow" in opened.screen_text())
