@@ -126,7 +126,7 @@ class AgentDefinition(NamedTuple):
     """Like `titles`, for the last lines of the screen. The first match wins."""
 
     # The user's definition files cannot set the remaining fields.
-    vendor: str = "its model's provider"
+    vendor: str = "its model's vendor"
     """Who gets what the agent reads, unless the user has configured another provider."""
     app: str = ""
     """The `app` name in the agent's status reports (OSC 7501)."""

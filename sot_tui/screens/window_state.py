@@ -380,6 +380,8 @@ class WindowState(_PerMachineState):
     def show_command_result(self, outcome: CommandOutcome) -> None:
         """Show a command's result as the status message of the open screen."""
         if outcome.sentence:
+            if self.machine not in outcome.sentence:
+                outcome = CommandOutcome(outcome.good, self.prefix_title_with_machine(outcome.sentence))
             self.last_outcome, self.last_outcome_at = outcome, self.local_machine_time()
             if self.on_outcome is not None:
                 self.on_outcome()

@@ -84,7 +84,7 @@ async def test_review_when_stopped_or_failed_then_the_line_says_so(comm_home, re
         await opened.until(lambda: "review" not in opened.line_of("shop"))
         reviewer.run("echo Looks good")
         await ask_for_review(opened)
-        await opened.until(lambda: "review failed" in opened.line_of("shop"))
+        await opened.until(lambda: "not reviewed" in opened.line_of("shop"))
         await opened.pilot.press("f")
         await wait_for_texts(opened, "Not reviewed: Codex: its answer was not")
 

@@ -120,6 +120,8 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
         assert starts()[0].startswith(f"{atlas.project} ")
         await opened.until(lambda: opened.nav.selection.selected_entry.machine == "atlas", "it is selected")
         assert not opened.fleet.rows
+        opened.app.window_state.machines["atlas"].show_error("Run sot-tui doctor")
+        await sees(opened, "On atlas: Run sot-tui doctor")
         await opened.pilot.press("n")
         await sees(opened, "on atlas ·")
 

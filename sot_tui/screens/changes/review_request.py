@@ -36,8 +36,11 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
     vendors = " or ".join(f"{reviewer.vendor} ({reviewer.name})" for reviewer in reviewers)
     replaces = " They replace those that you have not kept." * bool(review.open_findings)
     facts = (
-        ("Reviewer", "Reads a copy of the work, and cannot write."),
-        ("Sent", f"Your prompts, the diff and the files it reads go to {vendors}."),
+        ("Reviewer", "Reads a copy of the work, without the files that your rules deny. It cannot write."),
+        (
+            "Sent",
+            f"Your prompts, the diff and the files it reads go to its provider in this project, by default {vendors}.",
+        ),
         ("Findings", f"Arrive as draft comments.{replaces}"),
     )
     names = (reviewer.name for reviewer in reviewers)

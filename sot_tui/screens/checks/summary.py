@@ -32,17 +32,19 @@ def find_absence(machine: WindowState) -> Absence:
 def format_summary_banner(state: WindowState, width: int) -> Content:
     """Return the counts of all machines. Empty once nothing from that time needs the user."""
     results: list[morning.TaskResult] = []
-    absences, is_needed = [], False
+    absences, names, is_needed = [], [], False
     for machine in state.machines.values():
         fleet, now = machine.fleet, machine.now()
         if morning.has_tasks(fleet) and (found := morning.list_results(fleet, absence := find_absence(machine), now)):
             results += found
             absences.append(absence)
+            names.append(machine.machine)
             recent = (result.agent for result in found if result.agent and result.at >= int(absence.since))
             is_needed = is_needed or any(get_reason_agent_needs_user(fleet, agent, now) for agent in recent)
     if not is_needed:
         return Content("")
-    lines = [show.make_sanitized_content(f"{morning.format_absence(absences[0], state.now())}:")]
+    places = f", on {' and '.join(name or 'this machine' for name in names)}" * any(names)
+    lines = [show.make_sanitized_content(f"{morning.format_absence(absences[0], state.now())}{places}:")]
     phrases = [
         Content.styled(text, "b")
         for text in (*morning.format_counts(results), morning.format_total_cost(results))

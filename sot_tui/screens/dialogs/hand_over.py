@@ -118,8 +118,9 @@ class HandOverDialog(Dialog[Target | None]):
         queued = f", {show.pluralize(len(agent.queue.prompts), 'queued prompt')}" * bool(agent.queue.prompts)
         options = "Its options too." if successor.key == agent.kind else "Not its options or permission mode."
         first = catalog.get_agent_definition(agent.kind).name
+        sent = "the task, the conversation without tool output, and the files it reads"
         return (
-            ("Sent", f"To {successor.vendor}: the task, the conversation without tool output, and the files it reads."),
+            ("Sent", f"To {successor.vendor}, or the provider that you set: {sent}."),
             ("Ends", f"{first} and all it started. Its conversation stays in the history."),
             ("Kept", f"The folder{queued} and your comments. {options}"),
         )

@@ -109,7 +109,7 @@ def test_agent_when_handed_over_at_a_limit_then_its_successor_gets_the_notes_and
     second.calls["Take over"] = read_notes
     terminal = open_dashboard(120, 40)
     walk(terminal, ("U hand over", "U"), ("a fresh conversation", "Enter"))
-    terminal.wait_for_text(f"To {VENDORS[OTHER[kind]]}:")
+    terminal.wait_for_text(f"To {VENDORS[OTHER[kind]]}")
     terminal.type(" Hurry.")
     walk(terminal, ("Hurry.", "C-s"))
     until(lambda: "queued two" in second.prompts("ok"), lambda: f"{agent.line()}\n{agent.text()}")
