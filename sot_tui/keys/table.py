@@ -672,7 +672,7 @@ _ACTIONS = (
     UserAction(KeyContext.CHECK, "set_up_project", ("equals_sign",), "set-up", _PROJECT, gives_way=True),
     UserAction(KeyContext.CHECK, "back", ("escape",), "close", "Close; the check continues."),
     UserAction(KeyContext.CHECK, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.MERGE_QUEUE, "reply", ("r",), "ask agent", "Send what stayed back to its agents."),
+    UserAction(KeyContext.MERGE_QUEUE, "reply", ("r",), "ask agent", "Send unmerged tasks back to their agents."),
     UserAction(KeyContext.MERGE_QUEUE, "end", ("x",), "cancel", "Cancel this merge, and stop its check."),
     UserAction(KeyContext.MERGE_QUEUE, "cancel_all", ("X",), "cancel all", "Cancel every unfinished merge."),
     UserAction(KeyContext.MERGE_QUEUE, "merge", ("M",), "try again", "Plan this merge again."),

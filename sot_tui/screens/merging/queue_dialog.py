@@ -65,7 +65,7 @@ def _describe_finished_merge(item: _MergeQueueEntry, output: MergeOutputTail) ->
     parts = ["\n".join((*status, *output.lines[-_LAST_LINES:]))]
     key = key_label_for("reply", KeyContext.MERGE_QUEUE)
     if (staying := follow_up.list_tasks_to_send_back(*item))[1:] and output.is_conflict is not None:
-        parts.append(f"{key} sends the {len(staying)} tasks that stayed back to their agents.")
+        parts.append(f"{key} sends the {len(staying)} unmerged tasks back to their agents.")
     elif output.fix_prompt and item.merge.state is MergeState.FAILED:
         parts += [f"{key} sends this prompt:", output.fix_prompt]
     if len(output.lines) > _LAST_LINES:

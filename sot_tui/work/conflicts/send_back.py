@@ -99,8 +99,9 @@ def prepare_round(
         task, snapshot, origin = tasks[position], snapshots[position], origins[position]
         prompt = task.prompt
         if after is not None:
-            branch = staying[after].branch
-            prompt = prompts.build_follow_prompt(branch, method, "" if task.is_conflict else task.prompt)
+            branch, problem = staying[after].branch, "" if task.is_conflict else task.prompt
+            has_changelog = any(is_changelog(file.path) for file in snapshot.files or ())
+            prompt = prompts.build_follow_prompt(branch, method, problem, has_changelog=has_changelog)
             if origin and branch != snapshot.base:
                 base_branch.write_worktree_origin(snapshot.work_tree.git_folder, origin._replace(builds_on=branch))
         seen = ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch)

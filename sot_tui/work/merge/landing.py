@@ -105,6 +105,8 @@ class _Landing:
                 if chain:
                     moving.move_target(context, chain, old)
                 results = {task.position: self._announce(task, old, chain[-1].built.commit) for task in chain}
+                if self._failures:  # all tasks share the stage, and those that stay are not cleaned up
+                    context = context._replace(on_stage=lambda _: None)
                 for position, plan, options, *_ in () if first.is_in_place else chain:
                     removal = steps.clean_up_after_merge(context, plan, options, chain[-1].built.commit)
                     message = ". ".join(filter(None, (results[position].message, removal)))

@@ -17,9 +17,11 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.plan import MergePlan
 
 _MAX_LISTED_FILES = 50
+_CHANGELOG_REQUEST = " Keep all entries of the changelog, and put none of yours under a released version."
 
 
 def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method: str) -> str:
+    files = list(dict.fromkeys((*files, *plan.result.changelogs))) if files else files  # git stops at those too
     listing = f":\n{_format_file_list(files)}\n\n" if files else ". "
     if plan.conflicts_with_dropped_work:
         command = f"git rebase --onto {shlex.quote(plan.target)} {plan.commits.earlier_tips[-1]}"
@@ -29,13 +31,13 @@ def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method
         )
     request = _build_catch_up_request(plan.target, method, has_uncommitted=bool(plan.uncommitted_files))
     if any(map(is_changelog, (*files, *plan.result.changelogs))):
-        request += " Keep all entries of the changelog, and put none of yours under a released version."
+        request += _CHANGELOG_REQUEST
     return f"Your branch {plan.source.branch} conflicts with {plan.target}{listing}{request}"
 
 
-def build_follow_prompt(branch: str, method: str, problem: str) -> str:
+def build_follow_prompt(branch: str, method: str, problem: str, *, has_changelog: bool) -> str:
     """Return the prompt that puts a task on top of the one that lands before it. `problem` asks for a further fix."""
-    request = _build_catch_up_request(branch, method, has_uncommitted=True)
+    request = _build_catch_up_request(branch, method, has_uncommitted=True) + _CHANGELOG_REQUEST * has_changelog
     reason = (
         f"Your branch is to land after {branch}, which has the newer commits of the target and changes the same files."
     )

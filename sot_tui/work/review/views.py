@@ -94,7 +94,7 @@ def _build_diff_excluding_base_changes(reader: GitReader, snapshot: GitSnapshot,
         )
     note = f"Changes that came from {snapshot.base} are left out"
     if expected.conflicts:
-        note = f"The work had a conflict with {snapshot.base}. Lines marked - were dropped when it was resolved"
+        note = f"The work had a conflict with {snapshot.base}. Lines marked - were dropped or moved to resolve it"
     return ReviewDiff(tuple(by_path[path] for path in sorted(by_path, key=os.path.split)), note, is_since_seen=True)
 
 
