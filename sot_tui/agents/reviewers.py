@@ -131,10 +131,12 @@ def _build_codex_arguments(start: ReviewerStart) -> list[str]:
     own = start.agent.list_options(table, "-c --config -p --profile -m --model --oss --local-provider")
     options = list(arguments.strip_permission_mode(table, [word for option in own for word in option.words]))
     # Its sandbox runs its own program, which a launcher or a version manager may keep anywhere.
-    find_own = 'readlink "$(command -v apply_patch)"; command -v rg; true'
-    programs = os.fsdecode(ask("-c", 'default_permissions=":read-only"', "sandbox", "--", "/bin/sh", "-c", find_own))
+    find_own = ("/bin/sh", "-c", 'readlink "$(command -v apply_patch)"; command -v rg; true')
+    found = os.fsdecode(ask("-c", 'default_permissions=":read-only"', "sandbox", "--", *find_own)).splitlines()
+    # It makes no such link for a home in a temporary folder. Its own rg then leads to its package.
+    programs = [os.path.realpath(start.program), *(path.removesuffix("/codex-path/rg") for path in found)]
     known = set(os.fsdecode(ask("features", "list")).split())  # it refuses to disable an unknown one
-    settings = (*_CODEX_SETTINGS, _build_codex_profile(start.agent, programs.splitlines()))
+    settings = (*_CODEX_SETTINGS, _build_codex_profile(start.agent, programs))
     options += (word for setting in settings for word in ("-c", setting))
     options += (word for name in sorted(_CODEX_FEATURES_OFF & known) for word in ("--disable", name))
     trial = ("/bin/sh", "-c", 'cat "$1" && ! cat "$2" && ! touch new', "sh", start.schema_path, start.private_path)
