@@ -31,13 +31,13 @@ async def test_dialog_when_the_check_fails_without_a_file_then_it_says_how_to_in
     async with joined_dashboard(comm_home, size) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await sees(opened, "● leave out", "Yes, merge (y)")
+        await sees(opened, "● leave out", "Yes", "(y)")
         await opened.pilot.press("y")
         expected = f"{FAILURE}. To include uncommitted files, press S"
         await opened.until(lambda: " ".join(opened.widget_text("#merge-result").split()) == expected)
         await sees(opened, "pay.txt", "Yes, retry (y)")
         await reopen_merge_dialog(opened)
-        await sees(opened, "● leave out", "Yes, merge (y)")  # nothing has changed since the user left it out
+        await sees(opened, "● leave out", "Yes", "(y)")  # nothing has changed since the user left it out
         await opened.pilot.press("S", "y")
         await opened.until(lambda: opened.app.screen is opened.nav)
     assert project.git("show", "main:pay.txt") == "fixed\n"

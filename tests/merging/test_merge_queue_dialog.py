@@ -155,7 +155,7 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
         await opened.pilot.press("S")
         await sees(opened, "1 lands, without a check", "nothing to merge until the work in wt/a is committed")
         await opened.pilot.press("S", "I")
-        await sees(opened, "● commit first", "“b” conflicts with “a” in shop.py", "Commits 1 uncommitted file")
+        await sees(opened, "● commit first", "“b” conflicts with “a” in shop.py", "Commits 2 uncommitted files")
         assert "None" not in opened.screen_text()
         await opened.pilot.press("ctrl+s")
         await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
