@@ -92,7 +92,7 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     terminal.press("g")
     assert not github.exchanges, "GitHub is not asked while there is no pull request"
 
-    take_step("Push and open", "Opened a pull request")
+    take_step("Yes, push and open", "Opened a pull request")
     (pull,) = github.pulls
     assert (pull.owner, pull.branch, pull.base) == (USER, "wt/coupons", "main")
     assert (pull.title, pull.body) == (agent.line()["title"], f"{REPLY}\n\n## How was it tested?")
@@ -120,7 +120,7 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     let_a_minute_pass()
     terminal.wait_for_text("PR #1 ready to merge")
     tip = git(tree, "rev-parse", "HEAD")
-    take_step("Merge on GitHub", "Merged pull request #1 into main. Removed its worktree and branch")
+    take_step("Yes, merge on GitHub", "Merged pull request #1 into main. Removed its worktree and branch")
     assert git(github.repository(), "show", "main:cart.py") == "RATE_PERCENT = 2"
     assert git(github.repository(), "rev-list", "--count", "main") == "2"
     assert (tree.exists(), git(shop, "branch"), len(github.pulls), agent.line()) == (False, "* main", 1, None)
