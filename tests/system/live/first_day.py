@@ -172,8 +172,6 @@ class NewUser:
 
     def resume_agent(self):
         self.terminal.press("a")
-        self.terminal.wait_for_text("again?")
-        self.terminal.press("Enter")
         self.terminal.wait_for_text("enter type")
 
     def expect_prompts(self, *, queued=0):

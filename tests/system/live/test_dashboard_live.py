@@ -60,8 +60,6 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
     say(terminal, "/exit")
     terminal.wait_for_text("a runs it again")
     terminal.press("F12", "a")  # until a pause or a leave key, keys count as meant for the closed terminal
-    terminal.wait_for_text("Run Api again?")
-    terminal.press("Enter")
     terminal.wait_for_text("enter type")
     terminal.press("Enter")
     terminal.wait_for_text(REPLY)

@@ -83,7 +83,7 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
     night.cut_power()
     machine.write("go", "")
     machine.start()
-    night.plan_list("- ask me\n  - never")
+    night.plan_list("- ask me\n  - never", "--nested", "followers")
 
     expected = {name: "passed" for text in lists for name in list_tasks(text)}
     expected |= {"ask": "blocked", "stays": "failed", "never": "held: shop/ask asks a question"}
