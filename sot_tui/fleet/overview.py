@@ -18,7 +18,7 @@ from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
 from sot_tui.fleet.status.unmerged import find_unmerged_work
-from sot_tui.fleet.terminals import get_terminal_program_name
+from sot_tui.fleet.terminals import classify_terminal_program, get_terminal_program_name
 from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
@@ -144,9 +144,16 @@ class AgentListEntry(NamedTuple):
     @property
     def title(self) -> str:
         """What its line is called within its project."""
-        if self.label.title or not self.is_named_after_project:
-            return self.label.title or self.short_name
+        is_agent = self.is_named_after_project and self.program_is_agent
+        return self.label.title or (self.program if is_agent else self.short_name)
+
+    @property
+    def program(self) -> str:
         return self.label.kind or labels.spell_agent_kind(get_terminal_program_name(self.agent.row))
+
+    @property
+    def program_is_agent(self) -> bool:
+        return bool(self.label.agent) or classify_terminal_program(self.agent.row) == "agent"
 
     @property
     def caption(self) -> str:
@@ -155,7 +162,7 @@ class AgentListEntry(NamedTuple):
         if self.label.title:
             return quote_title(self.label.title) + machine
         name = self.name.removesuffix(f"@{self.project.machine}")
-        return f"{self.title} in {name}{machine}" if self.is_named_after_project else self.name
+        return f"{self.program} in {name}{machine}" if self.is_named_after_project else self.name
 
 
 def quote_title(title: str) -> str:

@@ -73,7 +73,7 @@ def test_failed_work_is_marked_in_the_list_and_in_the_merge_dialog(night, open_d
     night.plan("a", "echo /a/long/path/tests/tax.js >broken")
     night.wait_for(a="failed")
     window = open_dashboard(80, 24)
-    window.wait_for_text("✗ shop/a")
+    window.wait_for_text("✗ echo")
     window.wait_for_text("FAILED …/tests/tax.js")
     window.press("M")
     window.wait_for_text("Its last check failed")

@@ -127,10 +127,8 @@ def build_headings(
 
 
 def _add_project(heading: Heading, line: AgentListEntry, project: str) -> Heading:
-    if not line.label.title and line.is_named_after_project:
-        heading = heading._replace(
-            parts=("agent",) if line.label.agent else heading.parts
-        )  # the project tells it apart
+    if not line.label.title and line.is_named_after_project and line.program_is_agent:
+        heading = heading._replace(parts=("agent",))  # its project tells it apart, so its vendor is left out
     elif not line.label.title:
         return heading._replace(parts=(show.sanitize(line.name),))  # such as `shop/search@atlas`
     return heading._replace(prefix=project + SEPARATOR)

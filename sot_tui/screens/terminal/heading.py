@@ -56,7 +56,7 @@ def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[
     state_name = STATE_LABELS[State.DONE] if is_read else line.state_label
     state_name += "?" * (status.state is State.WORKING and status.is_doubted)
     program = "" if line.label.place else line.label.kind or get_terminal_program_name(row)
-    program = "" if program == state_name.lower() or (program == line.title and not line.label.title) else program
+    program = "" if program == state_name.lower() or (line.is_named_after_project and not line.label.title) else program
     details = [
         state_name,
         line.machine and line.label.title and f"on {line.machine}",

@@ -175,14 +175,14 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
             "Crashed (exit 134)",
             "Every link works",
             "Waiting for CI",
-            "billing/ledger",
+            "ledger",
         )
-        see("shop · Coupon expiry", "Running pytest -q")  # only the transcripts have these
+        see("Coupon expiry", "Running pytest -q")  # only the transcripts have these
         select("limiter")
         see("Each key gets 600 calls a minute", "Claude Code in the background")
         (folder,) = folders_of(terminal.dashboard_pid())
         select("infra")
-        see("infra · Clean build Asking", "1 2 3 answer")
+        see("Clean build Asking", "1 2 3 answer")
         # A question that has only just appeared takes no key.
         terminal.until(lambda: terminal.has_text("Not run, as you asked") or terminal.press("3"), "it is answered")
         select("mobile")

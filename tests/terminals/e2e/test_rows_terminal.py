@@ -74,9 +74,9 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal.wait_for_text(str(program))
     terminal.press("C-s") if keys else terminal.click("^s start")
 
-    terminal.wait_for_text("▌◆ asks")
+    terminal.wait_for_text("▌◆ Api")
     terminal.answer("rm -r build", "2", mouse=not keys)
-    terminal.wait_for_text("asks chosen 2")
+    terminal.wait_for_text("Api chosen 2")
     terminal.wait_for_text_gone("who needs you")
 
     terminal.press("x") if keys else terminal.click("x end")
@@ -88,7 +88,7 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal.wait_for_text("Run asks in Api again?")
     terminal.wait_for_text(str(program))
     terminal.press("Enter") if keys else terminal.click("Yes, run", beside="Cancel")
-    terminal.wait_for_text("◆ asks")
+    terminal.wait_for_text("◆ Api")
 
     terminal.press("x") if keys else end_of(terminal)
     terminal.wait_for_text("End asks in Api?")
