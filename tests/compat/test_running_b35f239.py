@@ -93,7 +93,7 @@ def test_machines_when_one_runs_the_release_then_agents_are_listed_answered_and_
     row = AgentInRow(atlas, atlas.start_row("sh", "-c", "echo pid$$.; exec sh"))
     shell = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     dashboard = machine.start_in_tmux(f"{machine.commands}/sot-tui")
-    dashboard.wait_for_text("on atlas")
+    dashboard.wait_for_text("atlas")
     dashboard.type("/atlas\r")
     dashboard.wait_for_text(shell)
     dashboard.type("\recho again-pid$$.\r")

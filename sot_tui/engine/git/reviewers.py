@@ -164,12 +164,13 @@ class ReviewerService:
         async with self._lock:
             self._tasks.pop(folder, None)
             review = self._get(folder)._replace(state=FAILED, error=result.error, version=result.version)
+            review = review._replace(failed_at=self._core.home.clock.now())
             try:
                 if not result.error:
                     await self._comments.update_review(folder, lambda store: store.replace_findings(result.comments))
                     count = await self._in_thread(ReviewStore(self._core.environ, folder).count_open_findings)
                     findings = sum(bool(comment.severity) for comment in result.comments)
-                    review = review._replace(state=DONE, findings=findings, open_findings=count)
+                    review = review._replace(state=DONE, failed_at=0.0, findings=findings, open_findings=count)
                 await self._save(folder, review)
             except RefusedError as refused:  # it must stop counting as running, or it would be paid for again
                 review = review._replace(state=FAILED, error=refused.message)

@@ -175,7 +175,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
             "Crashed (exit 134)",
             "Every link works",
             "Waiting for CI",
-            "ledger",
+            "billing · Cents",
         )
         see("Coupon expiry", "Running pytest -q")  # only the transcripts have these
         select("limiter")
