@@ -466,7 +466,7 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
     assert code == 0
     folder = Path(cli.__file__).with_name("verbs")
     files = (path.relative_to(folder).with_suffix("").parts for path in folder.rglob("[a-z]*.py"))
-    supporting = {"remote_spawn", "on_machine", "survey", "remote_agents", "listings", "pull_request"}
+    supporting = {"remote_spawn", "on_machine", "survey", "remote_agents", "listings", "pull_request", "asking"}
     verbs = (parts for parts in files if parts[0] != "shared" and parts[-1] not in supporting)
     modules = {".".join(("sot_tui.verbs", *parts)) for parts in verbs}
     assert modules == set(map(cli.subcommand_module_name, set(cli.VERBS) - set(cli.EXTERNAL_MODULES)))
