@@ -37,13 +37,12 @@ from sot_tui.engine.fleet_events import (
     ServiceFailed,
     ServiceRecovered,
 )
-from sot_tui.fleet.values import RegistryLockPhase, RegistryReadStatus
+from sot_tui.fleet.values import Fleet, RegistryLockPhase, RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
 
 MEMORY_LINES = 2000
 """How many lines are kept in memory. Also limits the unwritten lines while the disk is failing."""

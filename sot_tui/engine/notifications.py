@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOrigin, CommandOriginChannel, EventTopic
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.core import SHUTDOWN_SECS
+from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
@@ -18,7 +18,6 @@ from sot_tui.engine.service_supervisor import wait_for_next_poll
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.core import EngineCore
     from sot_tui.engine.pushing import PushService
 
 SENDER_SECS = 30.0

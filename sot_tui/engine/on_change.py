@@ -29,13 +29,12 @@ from sot_tui.fleet.evidence import SESSION_ENDED
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.turns import Turn, TurnEvent
-from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.user_marks import UserMarks
 
 MAX_CONCURRENT, MAX_WAITING, MAX_VALUE_CHARS = 4, 200, 1000
 

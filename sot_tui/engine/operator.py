@@ -14,13 +14,12 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.session import identity, joining, operators
-from sot_tui.session.identity import UserIdentityFileAndProject
+from sot_tui.session.identity import SessionIdentity, UserIdentityFileAndProject
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 
 class UserMailIdentity(NamedTuple):

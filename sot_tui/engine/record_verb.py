@@ -22,7 +22,7 @@ from sot_tui.base import options, paths, user_input
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine import screen_verb
 from sot_tui.engine.rows import run_folder
@@ -31,7 +31,6 @@ from sot_tui.session import handle_spelling
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.comm.home import CommHome
     from sot_tui.wake.replay import RecordedEvent
 
 USAGE = """\

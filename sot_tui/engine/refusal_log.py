@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from sot_tui.engine.client import EventTopic
+from sot_tui.engine.client import CommandOrigin, EventTopic
 from sot_tui.engine.event_log import EventLogLineContent, describe_command_origin
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import CommandOrigin
 
 BURST, REFILL_SECS = 20, 600.0
 """`BURST` refusals are logged in a row, and after that one every `REFILL_SECS`."""

@@ -13,7 +13,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import CommandOutcome, RemoteAgentScreen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values import Agent, EngineRole, Fleet
 from sot_tui.wire import client as wire, endpoints
 from sot_tui.wire.topology import NoRouteToMachine
 
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values import Agent, Fleet
 
 REQUEST_SECS = 5.0
 """How long another machine has to reply. Opening an ssh connection takes one or two seconds."""

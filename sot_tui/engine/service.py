@@ -18,7 +18,7 @@ from sot_tui.engine import event_log, mail_commands, notifications, on_change, r
 from sot_tui.engine.answers import away, commands as door_commands, services as door_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
-from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
+from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable, TerminalViewer
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions import prompt_intake, waiting_prompts
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
@@ -53,7 +53,6 @@ if TYPE_CHECKING:
     from types import TracebackType
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import TerminalUnavailable, TerminalViewer
     from sot_tui.engine.control.links import HubLink
     from sot_tui.engine.control.server import ControlServer
     from sot_tui.engine.rows.row_manager import RowManager

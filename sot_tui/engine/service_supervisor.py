@@ -11,13 +11,12 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
+from sot_tui.engine.fleet_events import FleetEvent, ServiceFailed, ServiceRecovered
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.fleet_events import FleetEvent
 
 FIRST_BACKOFF_SECS = 0.5
 """Seconds before the first restart of a service. Each consecutive failure doubles the delay."""

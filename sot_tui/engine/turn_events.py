@@ -14,14 +14,13 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.fleet.turns import Turn, TurnTracker
+from sot_tui.fleet.turns import Turn, TurnEvent, TurnTracker
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator
 
     from sot_tui.base.clock import Clock
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.turns import TurnEvent
     from sot_tui.fleet.values import Fleet
 
 PAUSE_SECS = 0.05

@@ -21,9 +21,9 @@ from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
-from sot_tui.engine.client import MessageKind, YesNoUnknown
+from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import MailNoticeFailure
@@ -52,9 +52,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.inbox import UnreadCount
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.row import Row
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.rows.terminal_values import TerminalSnapshot
     from sot_tui.wake.policy import ScreenStillnessTracker

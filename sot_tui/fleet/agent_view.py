@@ -6,7 +6,7 @@ import os
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, NO_REPORT, REPORT, StatusReport
-from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import agent_keys
@@ -21,7 +21,6 @@ from sot_tui.fleet.values import (
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.planned.values import PlannedTask

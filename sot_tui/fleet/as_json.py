@@ -22,7 +22,7 @@ from sot_tui.fleet.status.attention import (
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.reviews import review_as_json
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.values import MailCountStatus, RegistryLockPhase
+from sot_tui.fleet.values import Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState, RowSnapshot
 
 if TYPE_CHECKING:
     from typing import Any
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Fleet, InboxSummary, RegistryLockState, RowSnapshot
 
 _VERSION_LIMIT = 1 << 53
 """Larger integers lose precision in many JSON parsers, and are not valid protocol versions."""

@@ -22,13 +22,12 @@ from sot_tui.comm import names
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.user_marks import CONVERSATION
+from sot_tui.fleet.user_marks import CONVERSATION, AgentAnnotations, UserMarks
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
     from sot_tui.fleet.values import Fleet
 
 YOU = "You"

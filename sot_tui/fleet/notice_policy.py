@@ -9,12 +9,11 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ERROR, IDLE
-from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED
+from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
 

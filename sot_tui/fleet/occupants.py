@@ -5,12 +5,11 @@ from __future__ import annotations
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import Fleet, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.fleet.values import Fleet
 
 _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.STALE})
 

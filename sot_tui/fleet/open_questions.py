@@ -10,14 +10,13 @@ from sot_tui.agents.doors.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
-from sot_tui.fleet.values import MAIL, MailCountStatus, PendingAgentRequest
+from sot_tui.fleet.values import MAIL, InboxSummary, MailCountStatus, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.unopened_mail import UnopenedMessage
-    from sot_tui.fleet.values import InboxSummary
 
 
 def with_unanswered_mail_questions(
@@ -33,10 +32,8 @@ def with_unanswered_mail_questions(
     message.
     """
     try:
-        asked, answered = (
-            questions.read_questions(home, operator).values(),
-            questions.read_replied_question_ids(home, operator),
-        )
+        asked = questions.read_questions(home, operator).values()
+        answered = questions.read_replied_question_ids(home, operator)
     except UnreadableError as error:
         return mail._replace(trust=MailCountStatus.FAULT, words=mail.words or error.message)
     unopened = {item.line for item in unopened_messages}

@@ -10,7 +10,7 @@ import os
 from enum import IntEnum
 from operator import attrgetter
 
-from sot_tui.base.git.check import CheckState
+from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check
@@ -19,16 +19,14 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import classify_terminal_program, get_terminal_program_name
-from sot_tui.fleet.values import RegistryReadStatus, State
+from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.labels import AgentLabel, Project
     from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
-    from sot_tui.fleet.values import Fleet
 
 STATE_LABELS = {
     State.BLOCKED: "Asking",

@@ -15,7 +15,7 @@ from sot_tui.agents import report
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import paths
-from sot_tui.base.config import load_config
+from sot_tui.base.config import Config, load_config
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, lock_inspection, names, registry
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from sot_tui.base.config import Config
     from sot_tui.comm.home import CommHome
 
 COUNT_WAIT_SECS = 0.2
@@ -113,10 +112,8 @@ def read_snapshot_of_all_agents(
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, RegistryReadFailed):
         return snapshot
-    scanned, unopened = (
-        read_agent_states(home, environ, settings, snapshot),
-        unopened_mail.read_unopened_messages(home, paths.tui_state_folder(environ)),
-    )
+    scanned = read_agent_states(home, environ, settings, snapshot)
+    unopened = unopened_mail.read_unopened_messages(home, paths.tui_state_folder(environ))
     handles = filter(names.is_file_safe_handle, scanned.agents)
     counts = {
         name: unopened_mail.with_unopened_message_count(count_unread_mail(home, name), unopened.get(name, ()))
@@ -153,15 +150,11 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
                 )
             }
         )
-    daemon_rows, machine = (
-        fetch_terminals_from_daemon(home, environ, scanned.host),
-        SessionScanner(home, environ, settings.get_str("agent_folders")),
-    )
+    daemon_rows = fetch_terminals_from_daemon(home, environ, scanned.host)
+    machine = SessionScanner(home, environ, settings.get_str("agent_folders"))
     try:
-        sessions, linked = (
-            machine.scan_sessions(),
-            handle_links.read_address_to_session_links(home, environ, scanned.agents),
-        )
+        sessions = machine.scan_sessions()
+        linked = handle_links.read_address_to_session_links(home, environ, scanned.agents)
     finally:
         machine.close()
     try:

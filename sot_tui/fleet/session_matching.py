@@ -10,7 +10,7 @@ traced to its terminal by pid, so it is matched by conversation id, or else by f
 
 from __future__ import annotations
 
-from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.values import Fleet, RowSnapshot
 
 _SKEW_SECS = 10.0

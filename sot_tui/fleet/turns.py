@@ -13,20 +13,18 @@ from sot_tui.agents import catalog
 from sot_tui.agents.report import SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS
+from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS, DerivedAgentState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items, get_reason_agent_needs_user
 from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
-from sot_tui.fleet.values import RegistryReadStatus, State
+from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.status.attention import AttentionItem
-    from sot_tui.fleet.values import Fleet
 
 SESSION_FILES_SERVICE = "agents' files"
 """The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.

@@ -9,7 +9,7 @@ import os
 import time
 
 from sot_tui.agents import catalog
-from sot_tui.agents.sessions.usage import WEEK
+from sot_tui.agents.sessions.usage import WEEK, RateLimitWindow, SessionUsage
 from sot_tui.base.clock import format_age, format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
     from sot_tui.fleet.values import Fleet
 
 HIGH_PERCENT = 80

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 from textual.notifications import Notification
 
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import EventTopic
+from sot_tui.engine.client import EventLogEntry, EventTopic
 from sot_tui.fleet import labels, overview
-from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns import Turn, TurnTracker
 from sot_tui.screens.actions import key_label_for
@@ -25,8 +25,6 @@ from sot_tui.screens.event_reader import EventLogReader
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.engine.client import EventLogEntry
-    from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 

@@ -425,10 +425,8 @@ class SotApp(PatchedApp):
 
     def action_help_quit(self) -> None:
         """On Ctrl+C, tell the user which key closes the dashboard."""
-        close, back = (
-            key_label_for("quit", KeyContext.EVERYWHERE),
-            key_label_for("back", KeyContext.PROMPT),
-        )
+        close = key_label_for("quit", KeyContext.EVERYWHERE)
+        back = key_label_for("back", KeyContext.PROMPT)
         self.window_state.show_success(f"Press {close} to close the dashboard ({back} first, if you are typing)")
 
     def action_open_settings(self) -> None:

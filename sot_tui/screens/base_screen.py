@@ -11,9 +11,9 @@ from inspect import isawaitable
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from textual import on, work
-from textual.events import MouseDown, ScreenResume
+from textual.events import Key, MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
-from textual.widget import Widget
+from textual.widget import AwaitMount, Widget
 from textual.worker import Worker, WorkerState, get_current_worker
 
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase
@@ -34,8 +34,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from textual.content import Content
-    from textual.events import Key
-    from textual.widget import AwaitMount
 
     from sot_tui.screens.window_state import WindowState
 

@@ -9,12 +9,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import ReadEventLog
+from sot_tui.engine.client import EngineClient, EventLogEntry, ReadEventLog
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-
-    from sot_tui.engine.client import EngineClient, EventLogEntry
 
 
 class NewLogEvents(NamedTuple):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.content import Content
 
-from sot_tui.engine.client import CommandOutcome
+from sot_tui.engine.client import CommandOutcome, EventLogEntry
 from sot_tui.fleet.queries import filters
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -25,7 +25,6 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine,
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.engine.client import EventLogEntry
     from sot_tui.screens.window_state import WindowState
 
 _TIME_CELLS, _KIND_CELLS = 8, 9

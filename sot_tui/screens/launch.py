@@ -12,12 +12,11 @@ import os
 import signal
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import config as settings
-from sot_tui.base.config import SettingSource
+from sot_tui.base.config import Config, SettingSource
 from sot_tui.base.text import is_utf8_locale, sanitize_line
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.screens import opener
@@ -26,10 +25,6 @@ from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.quiet_terminal import redirect_python_warnings_to_log
-
-if TYPE_CHECKING:
-    from sot_tui.base.config import Config
-    from sot_tui.comm.home import CommHome
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
@@ -76,11 +71,9 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
         osc=config.get_str("osc"),
         bell=config.get_bool("bell"),
     )
-    app.window_state.marks, app.window_state.marks_file, app.window_state.configured_theme = (
-        marks,
-        marks_file,
-        config.get_str("theme"),
-    )
+    app.window_state.marks = marks
+    app.window_state.marks_file = marks_file
+    app.window_state.configured_theme = config.get_str("theme")
     app.window_state.home, app.reports_tab_status = home, config.get_bool("tab_status")
     app.settings = LiveSettings(settings_file, app.window_state, app.apply_changed_settings, readonly=readonly)
     app.window_state.show_error(marks.error)

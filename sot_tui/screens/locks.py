@@ -14,9 +14,9 @@ from textual.containers import VerticalScroll
 from textual.content import Content
 
 from sot_tui.base.clock import format_age
-from sot_tui.engine.client import InspectAllLocks
+from sot_tui.engine.client import InspectAllLocks, RegistryAndInboxLockStates
 from sot_tui.fleet import proc_locks
-from sot_tui.fleet.values import RegistryLockPhase
+from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
@@ -27,9 +27,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.comm.lock_inspection import ReclaimMarker
-    from sot_tui.engine.client import RegistryAndInboxLockStates
     from sot_tui.fleet.proc_locks import InboxLockHolders, ProcessUsingInboxLock
-    from sot_tui.fleet.values import RegistryLockState
     from sot_tui.screens.window_state import WindowState
 
 _REGISTRY, _MARKER, _INBOX = "registry", "marker", "inbox"

@@ -13,7 +13,7 @@ from sot_tui.agents import report
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import overview
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.overview import AgentListSection, AgentListSnapshot
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_escape_for_tmux_passthrough
@@ -22,7 +22,6 @@ from sot_tui.screens.machines.outage import describe_machines_with_stale_data
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.fleet.overview import AgentListSnapshot
     from sot_tui.screens.window_state import WindowState
 
 _PUSH_TITLES, _POP_TITLES = "\x1b[22;0t", "\x1b[23;0t"

@@ -14,18 +14,18 @@ import operator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
-from sot_tui.engine.client import CommandOutcome, MarkTurnSeen, SnoozeWaitingAgent
+from sot_tui.engine.client import CommandOutcome, EngineClient, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
-from sot_tui.fleet.overview import AgentListSnapshot
+from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
-from sot_tui.fleet.values import EngineRole, State
+from sot_tui.fleet.values import EngineRole, Fleet, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.merging.progress_text import format_merge_queue_status
-from sot_tui.screens.messages.drafts import DraftStore
+from sot_tui.screens.messages.drafts import Draft, DraftStore
 from sot_tui.screens.requests.ticks import TickedOptions
 from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
 
@@ -35,13 +35,9 @@ if TYPE_CHECKING:
     from textual.widget import AwaitMount
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import EngineClient
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
     from sot_tui.screens.machines.status import MachineOutage
-    from sot_tui.screens.messages.drafts import Draft
 
 SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast", "mail_search", "threads", "sent"]
 """The screens that their own base classes open."""

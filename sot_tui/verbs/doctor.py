@@ -10,8 +10,7 @@ import os
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import config, options, program
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.setup import probes, report
 from sot_tui.setup.checks import (
     access_checks,
@@ -29,9 +28,6 @@ from sot_tui.setup.checks import (
 from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:

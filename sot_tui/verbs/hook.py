@@ -18,9 +18,9 @@ from sot_tui.base import options, paths, user_input
 from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
 from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import hook_input
-from sot_tui.hooks.hook_input import InvalidHookInput
+from sot_tui.hooks.hook_input import HookInput, InvalidHookInput
 from sot_tui.session import scratch
 from sot_tui.verbs.shared.console import print_stderr, report_failure, write_stdout
 
@@ -28,8 +28,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.agents.doors.mail_signals import NewMailSignalFile
-    from sot_tui.comm.home import CommHome
-    from sot_tui.hooks.hook_input import HookInput
     from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\

@@ -10,7 +10,7 @@ import os
 from functools import partial
 
 from sot_tui.agents.catalog import WITH_HOOKS
-from sot_tui.agents.definition import HOOK, SANDBOX_STEP
+from sot_tui.agents.definition import HOOK, SANDBOX_STEP, HookSpec
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -19,7 +19,7 @@ from sot_tui.base.program import (
     qualify_program_path_in_command,
     require_permanent_install,
 )
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
 from sot_tui.hooks.settings import SettingsFileRewritten
 from sot_tui.hooks.skills import SkillFileState
@@ -30,8 +30,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-    from sot_tui.agents.definition import HookSpec
-    from sot_tui.comm.home import CommHome
     from sot_tui.hooks.install_targets import InstallTarget
 
 USAGE = """\
@@ -129,11 +127,9 @@ def _lacks_status_line(target: InstallTarget, current: dict[str, Any]) -> bool:
 def _install_hooks(
     home: CommHome, target: InstallTarget, notify: bool, *, usage: bool, consents: bool = False
 ) -> ExitCode:
-    agent, path, program = (
-        target.table.key,
-        target.hook_settings_path,
-        hook_settings.get_shell_quoted_executable_path(os.environ),
-    )
+    agent = target.table.key
+    path = target.hook_settings_path
+    program = hook_settings.get_shell_quoted_executable_path(os.environ)
     if usage and target.table.status_line:
         try:
             paths.make_folder(home.disk, paths.usage_data_folder(os.environ))
@@ -235,11 +231,9 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
 
 
 def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    agent, path, program = (
-        target.table.key,
-        target.hook_settings_path,
-        hook_settings.get_shell_quoted_executable_path(os.environ),
-    )
+    agent = target.table.key
+    path = target.hook_settings_path
+    program = hook_settings.get_shell_quoted_executable_path(os.environ)
     current = hook_settings.read_settings(home, path).settings
     missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
     count = len(hook_entries.required_hook_entries(current, agent, notify=notify))

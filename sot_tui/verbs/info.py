@@ -11,12 +11,12 @@ import sys
 
 from sot_tui.base import about, config, options, paths
 from sot_tui.base.clock import format_age, read_env_seconds
-from sot_tui.base.config import SettingSource
+from sot_tui.base.config import Config, SettingSource
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import mounts
-from sot_tui.comm.home import PROTOCOL_VERSION, get_current_comm_home
+from sot_tui.comm.home import PROTOCOL_VERSION, CommHome, get_current_comm_home
 from sot_tui.fleet import from_registry
 from sot_tui.keys.settings import format_actions, load_keymap
 from sot_tui.setup import probes, scripts
@@ -28,8 +28,6 @@ from sot_tui.wire import endpoints, topology
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.base.config import Config
-    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:

@@ -11,17 +11,13 @@ import os
 
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import format_message_for_stdout
 from sot_tui.comm import frames, inbox, poll_pages, registry
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import operators
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:

@@ -8,14 +8,13 @@ from sot_tui.base import options, paths, text_encoding, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
@@ -105,10 +104,8 @@ def send_message(target: str, body: str) -> int:
 
 
 def _send_direct_message(home: CommHome, caller: SessionIdentity, target: str, body: str) -> bool:
-    exact, listed = (
-        user_input.parse_handle(target),
-        handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, target),
-    )
+    exact = user_input.parse_handle(target)
+    listed = handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, target)
     is_local = listed.lower().endswith(f"-{names.build_handle_host_suffix(caller.handle_host).lower()}")
     if exact == listed or is_local or not os.path.lexists(paths.hosts_file_path(os.environ)):
         return _deliver_to_handle(home, caller, listed, body)

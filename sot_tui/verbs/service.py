@@ -9,17 +9,12 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import require_permanent_install
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.setup import services
-from sot_tui.setup.services import ServiceFileState, ServiceManager
+from sot_tui.setup.services import ServiceFile, ServiceFileState, ServiceManager
 from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
 from sot_tui.wire import daemon_lock
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
-    from sot_tui.setup.services import ServiceFile
 
 USAGE = """\
 Examples:

@@ -16,7 +16,7 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import facts, names
 from sot_tui.comm.facts import EVENTS, ROW_EVENTS, StatusSubcommand
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import ancestry, entry_updates, identity, scratch, turns
@@ -25,7 +25,6 @@ from sot_tui.verbs.shared.caller import print_identity_notes
 from sot_tui.verbs.shared.console import print_stderr, report_failure
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\

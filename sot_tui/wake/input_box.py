@@ -11,14 +11,13 @@ import unicodedata
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import input_boxes
-from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN
+from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN, InputBoxStyle
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.input_boxes import InputBoxStyle
     from sot_tui.wake.cells import Cell
     from sot_tui.wake.terminal import ScreenSnapshot
 
@@ -99,10 +98,8 @@ def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: 
     shown = "".join("".join(_read_input_box_lines(screen, style, box, to_cursor=True)).split())
     if not shown:
         return False
-    expected, parts = (
-        _normalize_text_to_match_screen(text),
-        [_normalize_text_to_match_screen(part) for part in re.split(style.collapsed, shown)],
-    )
+    expected = _normalize_text_to_match_screen(text)
+    parts = [_normalize_text_to_match_screen(part) for part in re.split(style.collapsed, shown)]
     may_scroll = "\n" in text or 2 * len(text) > box.right - box.left
     if len(parts) == 1:
         return expected == parts[0] or (may_scroll and bool(parts[0]) and expected.endswith(parts[0]))

@@ -18,13 +18,12 @@ from sot_tui.agents import catalog, terminal_status
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
-from sot_tui.wake.input_box import find_input_box
+from sot_tui.wake.input_box import InputBox, find_input_box
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from sot_tui.agents.report import StatusReport
-    from sot_tui.wake.input_box import InputBox
     from sot_tui.wake.terminal import ScreenSnapshot
 
 STILL_SECS = 1.5

@@ -17,14 +17,13 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.input_boxes import BORDERED, InputBoxStyle
-from sot_tui.wake.input_box import find_input_box
+from sot_tui.wake.input_box import InputBox, find_input_box
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.wake.cells import Cell
-    from sot_tui.wake.input_box import InputBox
     from sot_tui.wake.terminal import ScreenSnapshot
 
 WAKE_LINE = "[sot-comm] you have mail: run comm-poll.sh"

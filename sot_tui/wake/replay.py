@@ -14,18 +14,15 @@ from sot_tui.agents import catalog, input_boxes, terminal_status
 from sot_tui.agents.report import NO_REPORT
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
-from sot_tui.wake.policy import AgentStateForWakeDecision, ScreenStillnessTracker, TerminalObservation
-from sot_tui.wake.prompt import InputBoxAvailability
+from sot_tui.wake.policy import AgentStateForWakeDecision, ScreenStillnessTracker, TerminalObservation, WakeDecision
+from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 from sot_tui.wake.screen_lines import read_screen_lines
-from sot_tui.wake.terminal import TerminalEmulator
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from sot_tui.wake.dialog import OpenDialog
-    from sot_tui.wake.policy import WakeDecision
-    from sot_tui.wake.prompt import InputBoxState
-    from sot_tui.wake.terminal import ScreenSnapshot
 
 RecordedEvent = tuple[float, str, str]
 """A recorded event: seconds, kind, data."""
@@ -71,10 +68,8 @@ class RecordingPlayer:
         if kind == "o":
             self._terminal.feed(data.encode(), at)
             for report_kind, text in self._terminal.take_title_and_status_reports():
-                previous, self._signs = (
-                    self._signs,
-                    terminal_status.update_terminal_status(self._signs, report_kind, text, at),
-                )
+                previous = self._signs
+                self._signs = terminal_status.update_terminal_status(self._signs, report_kind, text, at)
                 if (
                     terminal_status.terminal_status_to_status_report(previous).is_blocked
                     and not terminal_status.terminal_status_to_status_report(self._signs).is_blocked
@@ -95,10 +90,8 @@ class RecordingPlayer:
         """
         screen = self._terminal.snapshot(at)
         self._stillness = self._stillness.observe_screen(screen, at)
-        report, waiting = (
-            terminal_status.terminal_status_to_status_report(self._signs, _ANY_AGENT),
-            dialog.detect_dialog(screen),
-        )
+        report = terminal_status.terminal_status_to_status_report(self._signs, _ANY_AGENT)
+        waiting = dialog.detect_dialog(screen)
         user_idle_s = None if self._last_key_at is None else at - self._last_key_at
         observation = TerminalObservation(
             screen, synchronizing=self._terminal.is_in_synchronized_update(at), user_idle_s=user_idle_s, report=report

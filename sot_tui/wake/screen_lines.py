@@ -5,12 +5,11 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from sot_tui.wake.cells import join_cell_text
+from sot_tui.wake.cells import Cell, join_cell_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.wake.cells import Cell
     from sot_tui.wake.terminal import ScreenSnapshot
 
 _RULE = "─"

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox_lock
-from sot_tui.engine.mail.filer import InboxDeliveryFailure, InboxDeliverySuccess
+from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.wire import client as wire, links, topology
 from sot_tui.wire.links import LinkDeliveryRefused, LinkDeliveryTimedOut, MessageDeliveredOverLink
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.control.connection import PeerConnection
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.mail.filer import DeliveryRequest
     from sot_tui.wire.client import DaemonFrame
 
 OFFERS_LIMIT = 64

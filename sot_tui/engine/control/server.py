@@ -22,7 +22,7 @@ from weakref import WeakValueDictionary
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import PauseRegistryWrites
+from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
 from sot_tui.engine.control import listener as listeners
 from sot_tui.engine.control.connection import ConnectionDropped, PeerConnection
 from sot_tui.engine.control.file_changes import FileChangeBroadcaster
@@ -44,7 +44,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import LocalEngine
     from sot_tui.engine.control.listener import ControlSocketListener
     from sot_tui.engine.mail.filer import OfferToLinks
     from sot_tui.engine.ops.request import ConnectedClient, RowOperations

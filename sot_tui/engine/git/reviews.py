@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLinesResult, SavedCodeReview, SavedDraft
-from sot_tui.engine.core import SHUTDOWN_SECS
+from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
-    from sot_tui.engine.core import EngineCore
     from sot_tui.work.changes import GitSnapshot
 
 T = TypeVar("T")

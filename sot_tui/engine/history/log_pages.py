@@ -7,11 +7,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import LogReplacedError, entry_matches_query
-from sot_tui.engine.client import ConversationPage
+from sot_tui.engine.client import ConversationPage, ReadConversationPage
 
 if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.entries import TranscriptEntry, TranscriptReader
-    from sot_tui.engine.client import ReadConversationPage
 
 ENOUGH_ENTRIES, ENOUGH_CHARS = 100, 64_000
 """A reply grows until it has this many entries or characters, since much of a log is never displayed."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine import operator
@@ -14,10 +13,7 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import RegistryLockInspected
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.fleet.values import EngineRole
-
-if TYPE_CHECKING:
-    from sot_tui.fleet.values import RegistryLockState
+from sot_tui.fleet.values import EngineRole, RegistryLockState
 
 
 @command_handler(locks.InspectRegistryLock)

@@ -94,11 +94,9 @@ async def watch_mail_folder(
 
     Returns if a watched folder is replaced or the watcher ends. The caller should then start watching again.
     """
-    folders, mailboxes, started = (
-        (home.path, home.inbox_folder, home.cursor_folder),
-        mailboxes or MailboxChangeTracker(),
-        False,
-    )
+    folders = (home.path, home.inbox_folder, home.cursor_folder)
+    mailboxes = mailboxes or MailboxChangeTracker()
+    started = False
     folder_ids, local = await disk.run(
         lambda: (_read_folder_inodes(folders), all(_is_on_local_disk(home, folder) for folder in folders))
     )

@@ -10,14 +10,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import format_timestamp
+from sot_tui.base.clock import Clock, format_timestamp
 from sot_tui.comm import registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.base.clock import Clock
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry_json import Registry
     from sot_tui.fleet.values import Fleet

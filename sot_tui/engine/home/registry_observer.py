@@ -90,10 +90,8 @@ class RegistryAndLockReader:
         A process that clears a lock leaves a marker file, and the newest one names it (RCL-06). Without a marker file,
         the lock was removed by hand.
         """
-        chain, record = (
-            lock_inspection.inspect_reclaim_markers(self._home, dead).chain,
-            dead.serialized_lock_file_line.rstrip("\n"),
-        )
+        chain = lock_inspection.inspect_reclaim_markers(self._home, dead).chain
+        record = dead.serialized_lock_file_line.rstrip("\n")
         if not chain:
             by = "hand"
         elif (who := chain[-1].by) is None:

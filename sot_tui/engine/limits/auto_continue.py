@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import EventTopic
+from sot_tui.engine.client import EventTopic, SendPromptResult
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueRecords
@@ -23,7 +23,6 @@ from sot_tui.fleet.values import Continuation, State
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.client import SendPromptResult
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 

@@ -17,14 +17,14 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, SavedDraft
+from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, HandOverWork, SavedDraft
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.limits import hand_over_notes
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
 from sot_tui.engine.rows import agent_shell, environment_origin, launch, run_folder
 from sot_tui.engine.rows.resume import resuming
-from sot_tui.engine.rows.row import FINAL_PHASES, TerminalRequestRefused
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalRequestRefused
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.conversation_excerpts import hand_over_folder
 from sot_tui.engine.terminals.hand_over_journal import (
@@ -48,10 +48,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.agents.project_rules import AgentInProject
-    from sot_tui.engine.client import HandOverWork
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.prompts.queues import PromptQueueStore
-    from sot_tui.engine.rows.row import Row
     from sot_tui.fleet.agent_view import AgentView
 
 START_SECS = 120.0

@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
-from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import MachineListeners, SshDaemonConnection
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.window_client import DaemonRefusal, RequestNotSent, UnknownToDaemon
+from sot_tui.engine.window_client import CollectedReply, DaemonRefusal, RequestNotSent, UnknownToDaemon
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry, user_check
 from sot_tui.wire.machines import command_log, handshake
@@ -38,8 +38,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import Command, TerminalViewer
-    from sot_tui.engine.window_client import CollectedReply
     from sot_tui.wire.machines.stored import RemoteMachine
 
 T = TypeVar("T")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from types import MappingProxyType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
@@ -13,8 +13,6 @@ from sot_tui.engine.rows import last_screen
 from sot_tui.wire.machines import untrusted
 
 if TYPE_CHECKING:
-    from typing import Any
-
     from sot_tui.engine.window_client import CollectedReply
     from sot_tui.fleet.values import Fleet
 

@@ -21,7 +21,7 @@ from sot_tui.engine.client import (
     ReadInbox,
 )
 from sot_tui.engine.mail.messages import extract_message_text, format_for_editor, parse_message
-from sot_tui.engine.window_state_store import open_window_store
+from sot_tui.engine.window_state_store import WindowStateStore, open_window_store
 from sot_tui.fleet import scan, unopened_mail
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from sot_tui.session import identity, routes
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import InboxMessage, SendBroadcast
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.window_state_store import WindowStateStore
     from sot_tui.fleet.unopened_mail import UnopenedMessage
     from sot_tui.session.identity import SessionIdentity
 
@@ -69,11 +68,9 @@ class MailService:
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
 
         counts: dict[str, InboxSummary] = {}
-        everyone, previous_unopened, self._unopened = (
-            set(handles),
-            self._unopened,
-            self._store.get_all_unopened_messages(),
-        )
+        everyone = set(handles)
+        previous_unopened = self._unopened
+        self._unopened = self._store.get_all_unopened_messages()
         wanted = everyone.difference(self._fingerprints).union(due, previous_unopened, self._unopened, [user_handle])
         for handle in filter(names.is_file_safe_handle, sorted(wanted & everyone)):
             # Take the fingerprint before counting, so that a line arriving in between is noticed next time.

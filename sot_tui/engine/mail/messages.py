@@ -28,13 +28,11 @@ def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes,
         kind, sender, to, repo, timestamp = MessageKind.UNPARSED, "", "", "", ""
     else:
         text = frame.msg
-        kind, sender, to, repo, timestamp = (
-            classify_message(frame, inbox),
-            frame.sender,
-            frame.to or "",
-            frame.repo,
-            frame.ts,
-        )
+        kind = classify_message(frame, inbox)
+        sender = frame.sender
+        to = frame.to or ""
+        repo = frame.repo
+        timestamp = frame.ts
     return InboxMessage(
         number, kind, sender, to, repo, text[:HEAD_CHARS], timestamp, read, inbox, line_hash, len(text), opened=opened
     )

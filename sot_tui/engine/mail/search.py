@@ -11,14 +11,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm import frames, inbox_pages, names
 from sot_tui.comm.inbox import InboxReadFailed
-from sot_tui.engine.client import MailSearchPosition, MailSearchResult, SearchMail
+from sot_tui.engine.client import InboxMessage, MailSearchPosition, MailSearchResult, SearchMail
 from sot_tui.engine.mail.messages import parse_message
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.engine.window_state_store import WindowStateStore
 
 PART_BYTES = 1 << 20
@@ -58,10 +57,8 @@ def search_next_mail_chunk(home: CommHome, store: WindowStateStore, command: Sea
             notes.append(f"@{handle}: only the newest {MAX_HITS_PER_INBOX} are shown")
             position, inboxes_left = rest, inboxes_left - 1
         elif scanned.start:
-            position, bytes_left = (
-                MailSearchPosition(position.left, scanned.start, position.seen, position.hits + len(lines)),
-                0,
-            )
+            position = MailSearchPosition(position.left, scanned.start, position.seen, position.hits + len(lines))
+            bytes_left = 0
         else:
             position, inboxes_left = rest, inboxes_left - 1
             bytes_left -= _inbox_size(home, handle) if position.left else 0

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.work import git
 from sot_tui.work.merge import landing, locking, messages, plan as plans, records, steps, uncommitted, undo
-from sot_tui.work.merge.context import MergeResult, MergeStoppedError
+from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStoppedError
 from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.command_types.merges import UndoMerge
     from sot_tui.engine.merges.store import MergeJob
-    from sot_tui.work.merge.context import MergeContext
     from sot_tui.work.merge.plan import MergePlan
 
 MAX_ATTEMPTS = 3

@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.client import EventTopic, MarkTurnSeen
+from sot_tui.engine.client import ConfirmedMergeRequest, EventTopic, MarkTurnSeen
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
@@ -29,7 +29,6 @@ from sot_tui.work.merge.context import MergeResult
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
-    from sot_tui.engine.client import ConfirmedMergeRequest
     from sot_tui.engine.core import EngineCore
 
 MAX_FINISHED_MERGES = 50

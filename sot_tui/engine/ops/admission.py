@@ -10,14 +10,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.comm import frames
 from sot_tui.wire import versions
-from sot_tui.wire.client import PROTOCOL, format_payload_for_error
-
-if TYPE_CHECKING:
-    from sot_tui.wire.client import DaemonFrame
+from sot_tui.wire.client import PROTOCOL, DaemonFrame, format_payload_for_error
 
 TEXT_LIMIT = 1024
 """The maximum length of any string in a hello."""

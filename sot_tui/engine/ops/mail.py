@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure
+from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.engine.ops.request import (
     OpContext,
     OpReply,
@@ -26,7 +26,6 @@ from sot_tui.session import operators
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.mail.filer import InboxDeliverySuccess
 
 NOTICE_CHARS = 300
 """The most characters that a window shows of a notice, and of its sender's name."""

@@ -6,19 +6,15 @@ See docs/reference/socket.md.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
-from sot_tui.engine.ops.request import OpReply, build_error_reply
+from sot_tui.engine.ops.request import OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.engine.rows import start_checks
 from sot_tui.fleet.queries import agent_names, turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.session import identity, spawning, start_defaults
-
-if TYPE_CHECKING:
-    from sot_tui.engine.ops.request import OpContext, OpRequest
 
 
 async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpReply:

@@ -9,18 +9,14 @@ from __future__ import annotations
 import asyncio
 import json
 from functools import partial
-from typing import TYPE_CHECKING
 
 from sot_tui.base import processes
 from sot_tui.engine.ops import fleet_deltas, window_ops
 from sot_tui.engine.ops.command_receipts import CommandRunStatus
-from sot_tui.engine.ops.request import InvalidRequestPayload, OpReply
+from sot_tui.engine.ops.request import ConnectedClient, InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.values import Fleet
 from sot_tui.wire import client as wire
-
-if TYPE_CHECKING:
-    from sot_tui.engine.ops.request import ConnectedClient, OpContext, OpRequest
 
 PUSH_PAUSE_SECS = 0.03
 """The shortest pause between two pushes, so that a burst of changes travels as one."""

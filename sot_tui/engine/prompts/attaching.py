@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog, input_boxes
 from sot_tui.agents.adapters.server import parse_slash_command
-from sot_tui.agents.definition import expand_home
+from sot_tui.agents.definition import AgentDefinition, expand_home
 from sot_tui.agents.prompting import syntax
 from sot_tui.agents.prompting.attachments import AttachmentStore
-from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import AttachmentReport, CheckAttachments, CommandOutcome, PromptTarget, UploadAttachment
 from sot_tui.engine.commands import CommandContext, command_handler
@@ -26,8 +26,6 @@ from sot_tui.fleet.terminals import agent_kind_in_terminal
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 

@@ -38,7 +38,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.queue_file import BY_USER, INTERRUPTED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import NO_QUEUE, State
+from sot_tui.fleet.values import NO_QUEUE, Continuation, State
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Continuation
 
 CONTINUE_PROMPT = "continue"
 REPLY_SECS = 3.0

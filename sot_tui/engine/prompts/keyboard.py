@@ -15,17 +15,17 @@ from weakref import WeakSet
 from sot_tui.agents import catalog, input_boxes, terminal_status
 from sot_tui.agents.prompting.attachments import ExpandedPrompt
 from sot_tui.agents.prompting.syntax import escape_quoted_paths
-from sot_tui.agents.report import BLOCKED, WORKING
+from sot_tui.agents.report import BLOCKED, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
 from sot_tui.engine.rows.emulation import extract_input_modes
 from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.engine.rows.terminal_values import TerminalInputModes
+from sot_tui.engine.rows.terminal_values import TerminalInputModes, TerminalSnapshot
 from sot_tui.wake import dialog, input_box, pastes
 from sot_tui.wake.policy import USER_TYPING_SECS
 from sot_tui.wake.screen_lines import read_screen_lines
@@ -34,10 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.agents.report import StatusReport
-    from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
     from sot_tui.fleet.queue_file import StoredPrompt
     from sot_tui.wake.terminal import ScreenSnapshot
 

@@ -15,7 +15,7 @@ from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
 from sot_tui.fleet import queue_file
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.planned.conditions import NOW
+from sot_tui.fleet.planned.conditions import NOW, ConditionVerdict, StartCondition
 from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.conditions import ConditionVerdict, StartCondition
 
 MAX_PROMPTS = 200
 """Per queue."""

@@ -11,13 +11,13 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
 from sot_tui.agents.prompting import syntax
 from sot_tui.agents.report import NO_REPORT, REPORT
-from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import keyboard, plugin_route, server_route
 from sot_tui.engine.prompts.attaching import Addressee, open_attachment_store
 from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingRoute
-from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.engine.terminals.conversation_excerpts import read_prompts_since
 from sot_tui.fleet.agent_keys import PLUGIN, SERVER
 from sot_tui.fleet.roster import get_roster
@@ -25,11 +25,9 @@ from sot_tui.fleet.terminals import agent_kind_in_terminal
 
 if TYPE_CHECKING:
     from sot_tui.agents.prompting.attachments import AttachmentStore
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
-    from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.fleet.agent_view import AgentView

@@ -7,10 +7,10 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.adapters.server import parse_slash_command
+from sot_tui.agents.adapters.server import AgentServer, parse_slash_command
 from sot_tui.agents.prompting.attachments import ExpandedPrompt
 from sot_tui.agents.report import ERROR, IDLE
-from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.agents.sessions.session import INTERRUPTED, Session
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.facts import USER
 from sot_tui.engine.prompts import route
@@ -20,8 +20,6 @@ from sot_tui.hooks.hook_events import classify_prompt_sender
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.adapters.server import AgentServer
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.fleet.queue_file import StoredPrompt

@@ -13,11 +13,11 @@ from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.continue_records import ContinueRecords
 from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
-from sot_tui.engine.prompts.queues import hold_after_interrupt
-from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
-from sot_tui.engine.prompts.routes import SETTLE_SECS
+from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
+from sot_tui.engine.prompts.routes import SETTLE_SECS, PromptRouter
 from sot_tui.fleet import evidence
-from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED
+from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import TURN_END_SECS
 from sot_tui.fleet.usage import format_local_time
@@ -28,11 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.queues import PromptQueueStore
-    from sot_tui.engine.prompts.route import PromptRoute
-    from sot_tui.engine.prompts.routes import PromptRouter
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 
 RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
 RESET_MARGIN_SECS = 3.0

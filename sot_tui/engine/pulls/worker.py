@@ -8,7 +8,7 @@ a push or merge that has begun is completed.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
@@ -23,17 +23,13 @@ from sot_tui.engine.command_types.pulls import (
     RunPlannedPullRequestStep,
 )
 from sot_tui.engine.command_types.released_texts import NO_GITHUB_REMOTE
-from sot_tui.engine.jobs.worker_main import ProgressReporter, receive_and_run_one_task
+from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.work import checkout
 from sot_tui.work.merge.context import MergeContext
 from sot_tui.work.pulls import description, feedback, steps, wording
-from sot_tui.work.pulls.plan import PullRequestStep, plan_pull_request
+from sot_tui.work.pulls.plan import PullRequestPlan, PullRequestStep, plan_pull_request
 from sot_tui.work.pulls.remotes import NotOnGitHubError
 from sot_tui.work.pulls.tracking import PullRequestTracker
-
-if TYPE_CHECKING:
-    from sot_tui.engine.jobs.worker_main import WorkerConnection
-    from sot_tui.work.pulls.plan import PullRequestPlan
 
 _MAX_SUBJECT_CHARS = 200
 

@@ -11,7 +11,7 @@ from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.agents.doors.request_form import NO, PERMISSION, ReplyToAgentRequest, RequestForm, string_or_empty
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import CommandOutcome
+from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PendingAgentRequest
@@ -20,7 +20,6 @@ from sot_tui.session.replying import SentAnswer
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from sot_tui.engine.client import AnswerAgentRequest
     from sot_tui.engine.core import EngineCore
 
 TOO_LATE = "too late: it was answered at its terminal first, or has ended; your answer was not used"

@@ -14,9 +14,9 @@ from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import AnswerDialog
-from sot_tui.engine.requests.pending import TOO_LATE, PendingRequest
+from sot_tui.engine.requests.pending import TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.fleet import needs
-from sot_tui.fleet.values import KEYS
+from sot_tui.fleet.values import KEYS, Fleet
 from sot_tui.wake.choices import ParsedDialog
 from sot_tui.wake.dialog import DialogKind
 
@@ -24,10 +24,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sot_tui.agents.adapters.interface import ProposedPlan
-    from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.fleet.values import Fleet
 
 
 class PlanApprovalTracker:
@@ -50,10 +48,8 @@ class PlanApprovalTracker:
                 continue
             menu = await self._read_plan_menu(plan.row) if plan.row else None
             if menu or not plan.row:
-                request_id, send = (
-                    needs.make_attention_item_id(plan.session, plan.since),
-                    partial(self._type_answer, plan.row, menu),
-                )
+                request_id = needs.make_attention_item_id(plan.session, plan.since)
+                send = partial(self._type_answer, plan.row, menu)
                 request = PendingRequest(
                     request_id, plan.session, "", KEYS, plan.since, _build_plan_form(plan, menu), send
                 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.requests.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest
+from sot_tui.engine.requests.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.fleet import needs
 from sot_tui.fleet.values import SERVER
 
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.adapters.server import AgentServer, ServerRequest
     from sot_tui.agents.doors.request_form import ReplyToAgentRequest
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.requests.subagent_dialogs import SubagentDialogCloser
 
 

@@ -213,11 +213,9 @@ def _start_agent(
     refers to a run that failed to start.
     """
     recorded = lean_imports.run_predicate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
-    clock, procs, run_writer = (
-        SystemClock(),
-        SystemProcessInfo(),
-        RunFolderWriter(disk, args.row, args.run, recorded=recorded),
-    )
+    clock = SystemClock()
+    procs = SystemProcessInfo()
+    run_writer = RunFolderWriter(disk, args.row, args.run, recorded=recorded)
     if orphan_error := stop_orphaned_agent(disk, clock, procs, args.row):
         return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, f"refused: {orphan_error}")
     record = AgentRunRecord(

@@ -18,14 +18,13 @@ from sot_tui.base import peers
 from sot_tui.base.errors import SotError
 from sot_tui.engine.rows import capsule_protocol, last_screen
 from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION, MalformedCapsuleMessage
-from sot_tui.engine.rows.terminal_values import ScrollbackPage, TerminalSnapshot
+from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput, ScrollbackPage, TerminalSnapshot
 from sot_tui.wake import passthrough
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sot_tui.base.clock import Clock
-    from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
     from sot_tui.wake.terminal import ScreenSnapshot
 
 RESPONSE_TIMEOUT_SECS = 2.0

@@ -13,13 +13,12 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.engine.rows.terminal_values import TerminalInputModes
-from sot_tui.wake.terminal import TerminalEmulator
+from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.rows.capsule_protocol import CellRow
-    from sot_tui.wake.terminal import ScreenSnapshot
 
 T = TypeVar("T")
 

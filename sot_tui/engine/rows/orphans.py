@@ -14,13 +14,12 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.process_proof import UNREADABLE_FIELD
+from sot_tui.base.process_proof import UNREADABLE_FIELD, ProcessInfoProvider
 from sot_tui.engine.rows import run_folder
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
-    from sot_tui.base.process_proof import ProcessInfoProvider
     from sot_tui.engine.rows.run_folder import AgentRunRecord
 
 SIGNAL_WAIT_SECS = 2.0

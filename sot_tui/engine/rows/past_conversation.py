@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
-from sot_tui.engine.command_types.rows import StartRowResult
+from sot_tui.engine.command_types.rows import CreateRow, StartRowResult
 from sot_tui.engine.rows import agent_shell, environment_origin, launch, start_checks
 from sot_tui.engine.rows.row import Row, TerminalRequestRefused
 from sot_tui.session import identity, spawning
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.command_types.rows import CreateRow
     from sot_tui.engine.rows.row_manager import RowManager
 
 

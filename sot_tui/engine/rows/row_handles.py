@@ -14,7 +14,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.row import FINAL_PHASES, RUNNING_PHASES
+from sot_tui.engine.rows.row import FINAL_PHASES, RUNNING_PHASES, Row
 from sot_tui.session import identity
 
 if TYPE_CHECKING:
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.row import Row
     from sot_tui.engine.rows.row_table import ManagedTerminal
 
 

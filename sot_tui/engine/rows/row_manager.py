@@ -15,7 +15,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.rows import capsule_start, launch, row_handles, start_checks
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleStatus, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_manager import CapsuleManager
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.agent_shell import AgentShell
-    from sot_tui.engine.rows.capsule_client import CapsuleStatus
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import DAY_S
 from sot_tui.agents.doors import mail_signals
-from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE
+from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
 from sot_tui.base import paths
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
@@ -31,7 +31,6 @@ from sot_tui.session import announced_mail
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.sessions.session_watch import SessionWatcher
@@ -118,10 +117,8 @@ class MailNoticeService:
             await self._sessions.rescan_and_wait()
             if session not in self._core.fleet.sessions.values():
                 return
-        batch.not_before, batch.tries = (
-            now + min(MAX_RETRY_SECS, FIRST_RETRY_SECS * 2 ** min(batch.tries, 9)),
-            batch.tries + 1,
-        )
+        batch.not_before = now + min(MAX_RETRY_SECS, FIRST_RETRY_SECS * 2 ** min(batch.tries, 9))
+        batch.tries = batch.tries + 1
         try:
             description, succeeded = await self._send_mail_notice(session, count), True
         except OSError as error:

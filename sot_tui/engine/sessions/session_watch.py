@@ -17,7 +17,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import handle_links, inferred_sessions
 from sot_tui.agents.sessions.discovery import SessionScanner
-from sot_tui.agents.sessions.session import CachedFileReader
+from sot_tui.agents.sessions.session import CachedFileReader, Session
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
@@ -34,7 +34,7 @@ from sot_tui.engine.sessions.watched_turns import FocusedPaneTurnTracker
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.turns import SESSION_FILES_SERVICE
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.setup import missing_steps
 
 if TYPE_CHECKING:
@@ -42,11 +42,9 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.adapters.interface import ProposedPlan
     from sot_tui.agents.adapters.server import AgentServer, ServerRequest
-    from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.fleet.values import Fleet
 
 T = TypeVar("T")
 
@@ -90,10 +88,8 @@ class SessionWatcher:
         self._server_channel = ServerRequestTracker(
             requests, self.run_in_server_thread, SubagentDialogCloser(core, dialogs, rows)
         )
-        self._plan_channel, self._plan_files = (
-            PlanApprovalTracker(requests, dialogs, rows),
-            CachedFileReader(core.home.disk),
-        )
+        self._plan_channel = PlanApprovalTracker(requests, dialogs, rows)
+        self._plan_files = CachedFileReader(core.home.disk)
         self._next_scan = asyncio.Event()
 
     async def rescan_and_wait(self) -> None:

@@ -21,14 +21,13 @@ from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolve
 from sot_tui.hooks import disabled_hooks, install_targets
 from sot_tui.notify import settings
 from sot_tui.setup import missing_steps, other_terminals
-from sot_tui.setup.other_terminals import SetupComponent
+from sot_tui.setup.other_terminals import AgentSetupPlan, SetupComponent
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.install_targets import InstallTarget
-    from sot_tui.setup.other_terminals import AgentSetupPlan
 
 _CHANGE_SUMMARIES = {
     SetupComponent.HOOKS: ("Hooks", "You can answer agents from here."),

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import catalog
-from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.clock import Timestamp, parse_timestamp
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm import facts, registry
 from sot_tui.comm.facts import StatusSubcommand
@@ -22,17 +22,14 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.fleet import registry_entry
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values import Agent, Fleet, RegistryReadStatus
 from sot_tui.session import entry_updates
 from sot_tui.session.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import Any
 
-    from sot_tui.base.clock import Timestamp
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values import Agent, Fleet
 
 DEBOUNCE_SECS = 0.7
 """How long a change must persist before it is written."""
@@ -54,10 +51,8 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
         if entry.fact not in {"floor", "dialog"}:
             continue
         evidence, row = agent.evidence, agent.row
-        report, is_screen_read = (
-            evidence.best_status_report,
-            row is not None and catalog.get_agent_definition(row.agent).woken,
-        )
+        report = evidence.best_status_report
+        is_screen_read = row is not None and catalog.get_agent_definition(row.agent).woken
         if report.is_blocked or evidence.screen.is_blocked:
             waited.add(entry.handle)
             if is_screen_read and entry.fact == "floor" and not evidence.ended:

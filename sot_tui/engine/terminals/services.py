@@ -17,7 +17,7 @@ from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import notice_policy, scan
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values import EngineRole, RowSnapshot
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
     from sot_tui.engine.waking import WakeService
-    from sot_tui.fleet.values import RowSnapshot
 
 WAKE_THREADS = 4
 """Threads that count unread mail for the wake, so that a busy inbox delays no other row."""

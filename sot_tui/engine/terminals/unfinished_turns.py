@@ -14,14 +14,13 @@ from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING, StatusReport
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import encode_value
-from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.row import Row
 
 _Turns = dict[str, tuple[str, float]]
 """For each terminal, a run and a time."""

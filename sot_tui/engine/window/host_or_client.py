@@ -21,7 +21,7 @@ from sot_tui.engine.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
 from sot_tui.engine.socket_client import EngineConnectFailure, EngineSocketClient
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, daemon_lock
 
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
 
 SETTLE_SECS = 2.0
 """How long the holder of the lock gets to start listening, before this window observes on its own."""

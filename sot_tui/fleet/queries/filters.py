@@ -6,13 +6,12 @@ from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import describe_check
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.status.display import AgentDisplayStatus, build_display_status
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
 
 _FILTER_FIELDS = frozenset({"state", "host", "is"})

@@ -9,11 +9,10 @@ from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns import is_between_turns
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import Fleet, State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
 
 _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}
 

@@ -255,10 +255,8 @@ class DiffView(LineList):
     def insert_comments_under_lines(self, comments: list[ReviewComment]) -> None:
         """Insert each comment under its line, or under the file header if that line is no longer in the diff."""
         old_spot, self._anchors = self.screen_row_at_cursor, {}
-        self.screen_rows, numbers = (
-            self._code_rows[:-1],
-            {comment.path: number for number, comment in enumerate(self.files)},
-        )
+        self.screen_rows = self._code_rows[:-1]
+        numbers = {comment.path: number for number, comment in enumerate(self.files)}
         for comment in comments:
             if comment.path in numbers:
                 line = find_diff_line_for_comment(
@@ -270,10 +268,8 @@ class DiffView(LineList):
             else:
                 continue
             self._anchors[comment.id] = file, row
-            at, count = (
-                self.find_screen_row_of_diff_line(file, row + 1),
-                len(self._wrap_comment(comment.id, self.code_width)),
-            )
+            at = self.find_screen_row_of_diff_line(file, row + 1)
+            count = len(self._wrap_comment(comment.id, self.code_width))
             self.screen_rows[at:at] = [DiffScreenRow(file, row, part, None, comment.id) for part in range(count)]
         self.set_line_keys(LineNumberKeys(len(self.screen_rows)))
         if old_spot and old_spot != self.screen_row_at_cursor:
@@ -293,11 +289,9 @@ class DiffView(LineList):
 
     def _paint_row(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         spot = self.screen_rows[int(key) - 1]
-        file, row, bar = (
-            self.files[spot.file],
-            self.get_diff_line_for_screen_row(spot),
-            StyledTextSpan("▌" if selected and self.has_focus else " ", "bar"),
-        )
+        file = self.files[spot.file]
+        row = self.get_diff_line_for_screen_row(spot)
+        bar = StyledTextSpan("▌" if selected and self.has_focus else " ", "bar")
         if spot.comment:
             text = "".join(self._wrap_comment(spot.comment, self.code_width)[spot.start : spot.start + 1])
             edge = StyledTextSpan("▌ ".rjust(self.gutter_width - 1), "remark bar")

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.base.git.status import sum_changed_files_and_lines
+from sot_tui.base.git.status import GitStatus, sum_changed_files_and_lines
 from sot_tui.screens import show
 from sot_tui.work import summary
 from sot_tui.work.review.values import DiffRange
@@ -14,7 +14,6 @@ from sot_tui.work.review.values import DiffRange
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.screens.changes.loading import LoadedDiff
 
 

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.git.status import GitStatus
-from sot_tui.engine.client import DiffResult, ReadDiff, ReadFileLinesForDiff
+from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.work import diff
 from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import EngineClient
 
 
 class LoadedDiff(NamedTuple):

@@ -12,7 +12,7 @@ from textual.content import Content
 from textual.widgets import Input
 
 from sot_tui.screens import show
-from sot_tui.screens.changes.diff_view import HEADER_ROW
+from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.work import diff
 
@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from textual.app import ComposeResult
-
-    from sot_tui.screens.changes.diff_view import DiffView
 
 
 class DiffSearchBar(Horizontal):

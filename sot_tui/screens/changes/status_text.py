@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.fleet.status.display import describe_pull_request_updates
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import Fleet, State
 from sot_tui.github import status_text as pull_request_text
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import StyledTextSpan
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.status import ChangedFile, GitStatus, PredictedConflict
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
 
 _PANEL_FILES = 4
 

@@ -8,7 +8,7 @@ lines stay on screen.
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, TypeVar
@@ -25,16 +25,13 @@ from sot_tui.agents.transcripts.reading.entries import (
     normalize_for_search,
 )
 from sot_tui.screens.conversation.rendering import BLANK, EntryRenderer
-from sot_tui.screens.conversation.values import VisibleConversationLines
+from sot_tui.screens.conversation.values import RenderOptions, Transcript, VisibleConversationLines
 from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LoadedConversationRange
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from textual.strip import Strip
 
     from sot_tui.agents.transcripts.reading.entries import TranscriptReader
-    from sot_tui.screens.conversation.values import RenderOptions, Transcript
 
 SLICE_SECS = 0.04
 """Time budget for one frame. When it runs out, a partial frame is returned."""

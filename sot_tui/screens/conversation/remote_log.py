@@ -23,12 +23,11 @@ from sot_tui.agents.transcripts.reading.entries import (
     TranscriptPage,
     TranscriptReader,
 )
-from sot_tui.engine.client import ReadConversationPage
+from sot_tui.engine.client import ConversationPage, EngineClient, ReadConversationPage
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.client import ConversationPage, EngineClient
     from sot_tui.screens.conversation.values import Transcript
 
 CACHED_PAGES = 16

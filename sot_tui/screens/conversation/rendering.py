@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from pygments.token import Comment, Generic, Keyword, Number, String
 from rich import markdown
-from rich.console import Console
+from rich.console import Console, ConsoleOptions, RenderResult
 from rich.segment import Segment
 from rich.style import Style
 from rich.syntax import ANSISyntaxTheme, Syntax
@@ -19,15 +19,12 @@ from rich.theme import Theme
 from textual.strip import Strip
 
 from sot_tui.agents.transcripts.reading import entries
-from sot_tui.agents.transcripts.reading.entries import TRIED
+from sot_tui.agents.transcripts.reading.entries import TRIED, TranscriptEntry
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from rich.console import ConsoleOptions, RenderResult
-
-    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
     from sot_tui.screens.conversation.values import RenderOptions
 
 MARKDOWN_CHARS, MARKDOWN_TOKENS = 30_000, 5000

@@ -11,26 +11,24 @@ import re
 from typing import TYPE_CHECKING, ClassVar
 
 from rich.style import Style
-from textual import work
+from textual import events, work
 from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
-from sot_tui.screens.conversation.values import RenderOptions, VisibleConversationLines
+from sot_tui.screens.conversation.values import RenderOptions, Transcript, VisibleConversationLines
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from textual import events
     from textual.binding import BindingType
     from textual.selection import Selection
     from textual.timer import Timer
 
     from sot_tui.screens.conversation.document import ConversationDocument
-    from sot_tui.screens.conversation.values import Transcript
 
     Command = Callable[[ConversationDocument], object]
 

@@ -38,11 +38,9 @@ class AgentDetailsDialog(Dialog[None]):
             yield KeyHintLine(KeyContext.DETAILS)
 
     def refresh_on_clock_tick(self) -> None:
-        fleet, now, line = (
-            self.window_state.fleet,
-            self.window_state.now(),
-            self.window_state.find_agent_list_entry(self._key),
-        )
+        fleet = self.window_state.fleet
+        now = self.window_state.now()
+        line = self.window_state.find_agent_list_entry(self._key)
         if line is None:
             self.set_widget_text("details", Content("It is no longer in the list.\n"))
             return

@@ -16,7 +16,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.requests import guards, rows, sending
-from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
+from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK, AgentQuestion
 from sot_tui.screens.requests.view import AgentQuestionView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, list_actions_for_key_hints
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
 
 _OTHER_ROWS = 4

@@ -11,7 +11,7 @@ from textual.content import Content
 
 from sot_tui.agents import catalog
 from sot_tui.base.text import short_hash
-from sot_tui.engine.client import UNSENT_PROMPT, HandOverWork
+from sot_tui.engine.client import UNSENT_PROMPT, HandOverPlan, HandOverWork
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
-    from sot_tui.engine.client import HandOverPlan
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import WindowState
 

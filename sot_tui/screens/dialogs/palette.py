@@ -11,7 +11,7 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from textual.command import CommandPalette, DiscoveryHit, Hit, Provider
+from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 from textual.content import Content
 
 from sot_tui.screens import actions, show
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from textual.app import App, ComposeResult
-    from textual.command import Hits
 
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState

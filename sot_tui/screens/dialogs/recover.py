@@ -128,10 +128,8 @@ class LockRecoveryDialog(YesNoDialog[None]):
         ]
         self.set_widget_text("recover-record", Content("\n").join(lines))
         self.set_widget_text("recover-what", self._format_recovery_status_or_advice())
-        clear_button, cancel = (
-            self.get_cached_child("recover-go", Button),
-            self.get_cached_child("recover-cancel", ConfirmationButton),
-        )
+        clear_button = self.get_cached_child("recover-go", Button)
+        cancel = self.get_cached_child("recover-cancel", ConfirmationButton)
         clear_button.display = can_clear
         clear_button.disabled = self._busy
         cancel.set_text("Cancel" if can_clear else "Close")

@@ -11,7 +11,7 @@ from textual.widgets import Input
 from sot_tui.agents import catalog
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.screens import show
-from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE
+from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, StartAgentForm
 from sot_tui.screens.dialogs.spawn_suggestions import LIST_OF_FIELD, StartFormSuggestions, paint_suggestion
 from sot_tui.screens.planned.when_field import WhenField
 from sot_tui.screens.planned.wording import describe_mode
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from textual.widget import Widget
 
     from sot_tui.screens.base_screen import Dialog
-    from sot_tui.screens.dialogs.spawn_form import StartAgentForm
     from sot_tui.screens.window_state import WindowState
 
 AGENTS = (

@@ -14,7 +14,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
-from sot_tui.engine.client import CreateRow, format_command_failure
+from sot_tui.engine.client import CreateRow, FolderSuggestions, StartRowResult, format_command_failure
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned.task_list import is_clearly_list, parse_list_path
 from sot_tui.screens import show
@@ -23,7 +23,6 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from sot_tui.engine.client import FolderSuggestions, StartRowResult
     from sot_tui.fleet.values import Fleet
 
 HERE, WORKTREE = "here", "worktree"

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.engine.client import REPLY_LOST, CreateRow, ListFolders, PlanTasks
+from sot_tui.engine.client import REPLY_LOST, CreateRow, ListFolders, PlanTasks, StartRowResult
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.conditions import parse_condition
 from sot_tui.fleet.planned.task_list import ListedTask, begins_with_command, quote_command
@@ -21,7 +21,6 @@ from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.text_box.recall import remember_prompt
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import StartRowResult
     from sot_tui.screens.base_screen import Dialog
     from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions
 

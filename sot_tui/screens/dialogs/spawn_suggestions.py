@@ -18,8 +18,8 @@ from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders, ListShellWarnings
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
-from sot_tui.screens.base_screen import OPENING
-from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, to_absolute_path
+from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, StartAgentForm, to_absolute_path
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete
@@ -29,8 +29,6 @@ if TYPE_CHECKING:
 
     from textual.worker import Worker, WorkType
 
-    from sot_tui.screens.base_screen import Dialog
-    from sot_tui.screens.dialogs.spawn_form import StartAgentForm
     from sot_tui.screens.window_state import WindowState
 
 _MAX_LINES, _SHORT_WINDOW_MAX_LINES = 6, 3

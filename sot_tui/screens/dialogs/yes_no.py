@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from textual import on
 from textual.content import Content
-from textual.events import Key, Resize
+from textual.events import Key, Resize, Show
 from textual.widgets import Button
 
 from sot_tui.screens import actions
@@ -25,7 +25,6 @@ from sot_tui.screens.requests.guards import PAUSE_SECS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from textual.events import Show
     from textual.timer import Timer
     from textual.widgets.button import ButtonVariant
 

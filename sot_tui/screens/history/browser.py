@@ -229,10 +229,8 @@ class HistoryBrowser(BaseScreen[None]):
 
     def action_next_machine(self) -> None:
         """Open the same screen, with the same search, for the next machine."""
-        machines, query = (
-            list(self.window_state.machines.values()),
-            self.get_cached_child("search-words", TextField).value,
-        )
+        machines = list(self.window_state.machines.values())
+        query = self.get_cached_child("search-words", TextField).value
         index = machines.index(self.window_state) + 1 if self.window_state in machines else 0
         self.dismiss()
         machine = machines[index % len(machines)]

@@ -4,21 +4,17 @@ from __future__ import annotations
 
 import os
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
-from sot_tui.engine.client import CONVERSATIONS_LIMIT, SearchConversations
+from sot_tui.engine.client import CONVERSATIONS_LIMIT, ConversationSearchHit, SearchConversations
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import Transcript, get_client_if_machine_is_remote
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.widgets.lines import LineNumberKeys, StyledTextSpan
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import ConversationSearchHit
 
 
 class ConversationHistoryScreen(HistoryBrowser):

@@ -4,21 +4,17 @@ from __future__ import annotations
 
 import os
 import time
-from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, TranscriptEntry
 from sot_tui.base import clock, paths
-from sot_tui.engine.client import ListFinishedWork
+from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedTasksThisWeek, ListFinishedWork
 from sot_tui.screens import show
 from sot_tui.screens.checks.summary import find_absence
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.history import absence
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.widgets.lines import StyledTextSpan
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedTasksThisWeek
 
 _FILES_CHARS = 20_000
 _WEEK_SECS = 7 * 86400

@@ -9,12 +9,11 @@ from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet.machine_keys import split_machine_and_key
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.screens.changes.status_text import find_git_status
 
 if TYPE_CHECKING:
     from sot_tui.base.git.status import GitStatus
-    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import WindowState
 
 _RESOLVING = "+"

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from textual import events, on
 from textual.message import Message
 
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.list import accepted, entry_rows, headings, layout
@@ -24,7 +24,6 @@ from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.fleet.overview import AgentListEntry, SortKey
     from sot_tui.screens.window_state import WindowState
 
 HOLD_SECS = 3.0

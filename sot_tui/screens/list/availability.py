@@ -107,11 +107,9 @@ class ActionAvailability:
         return self._why_unavailable_for_agents(name)
 
     def _why_unavailable_for_agents(self, name: str) -> str:
-        window_state, selection, line = (
-            self._selection.selected_agent_machine_state,
-            self._selection,
-            self._selection.selected_entry,
-        )
+        window_state = self._selection.selected_agent_machine_state
+        selection = self._selection
+        line = self._selection.selected_entry
         if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked_entries):
             return (
                 f"{window_state.outage.format_headline_and_reason(window_state.local_machine_time())}. Nothing was sent"
@@ -143,10 +141,8 @@ class ActionAvailability:
         )
 
     def _why_unavailable_for_marked_agents(self, name: str) -> str:
-        local, marked = (
-            self._selection.selected_agent_machine_state.local_machine_state,
-            self._selection.marked_or_selected_entries,
-        )
+        local = self._selection.selected_agent_machine_state.local_machine_state
+        marked = self._selection.marked_or_selected_entries
         if name == "end" and all(reasons := [self.explain_why_agent_cannot_be_ended(line) for line in marked]):
             return f"No marked agent can be ended: {reasons[0]}"
         unreachable = [line.identity for line in marked if name == "reply" and not can_write_to(line)]
@@ -172,11 +168,9 @@ class ActionAvailability:
         return wording.describe_where_agent_runs(line)
 
     def _why_usage_limit_action_unavailable(self, name: str) -> str:
-        fleet, now, line = (
-            self._selection.selected_agent_machine_state.fleet,
-            self._selection.selected_agent_machine_state.now(),
-            self._selection.selected_entry,
-        )
+        fleet = self._selection.selected_agent_machine_state.fleet
+        now = self._selection.selected_agent_machine_state.now()
+        line = self._selection.selected_entry
         if name == "continue_agents":
             stopped = self._list_usage_limited_agent_states() or list_local_interrupted_agents(fleet, now)
             can_retry = line and line.agent.status(now).is_temporary_stop
@@ -194,11 +188,9 @@ class ActionAvailability:
         return [agent.status(machine.now()) for agent in list_local_usage_limited_agents(machine.fleet, machine.now())]
 
     def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
-        fleet, now, agent = (
-            self._selection.selected_agent_machine_state.fleet,
-            self._selection.selected_agent_machine_state.now(),
-            line.agent,
-        )
+        fleet = self._selection.selected_agent_machine_state.fleet
+        now = self._selection.selected_agent_machine_state.now()
+        agent = line.agent
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
         if name == "queue":

@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.list import layout, wording
@@ -19,7 +19,6 @@ from sot_tui.screens.widgets.lines import StyledTextSpan
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.list.entry_text import EntryText
     from sot_tui.screens.list.headings import Heading
 

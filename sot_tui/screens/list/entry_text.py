@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import usage
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.fleet.values import MailCountStatus, State
+from sot_tui.fleet.values import Fleet, MailCountStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, is_told_by_check
@@ -20,8 +20,6 @@ from sot_tui.screens.widgets.lines import StyledTextSpan
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 
 _LONG_SECS = 3600

@@ -13,15 +13,13 @@ from itertools import groupby, pairwise
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.labels import SEPARATOR
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.labels import SEPARATOR, Project
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping, Sequence
 
-    from sot_tui.fleet.labels import Project
-    from sot_tui.fleet.overview import AgentListEntry, SortKey
 
 MIN_TITLE_CELLS = 30
 """A state is shortened, and a project gets a row of its own, before a title has less than this."""

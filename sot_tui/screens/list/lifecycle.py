@@ -10,7 +10,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.start_folder import choose_start_folder
-from sot_tui.screens.list.terminal_focus import TerminalLeaveDestination
+from sot_tui.screens.list.terminal_focus import TerminalFocusController, TerminalLeaveDestination
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.window_state import WindowState
 
 

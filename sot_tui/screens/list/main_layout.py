@@ -125,19 +125,15 @@ class AgentListScreenLayout:
         if window_state.has_no_agents and window_state.fleet.registry.reading is RegistryReadStatus.NOT_YET:
             line = None
         elif window_state.has_no_agents:
-            line, placeholder, shape = (
-                None,
-                wording.format_empty_list_text(
-                    window_state.machine_state_for_entry(None).fleet, describe_machines_with_stale_data(window_state)
-                ),
-                layout.ListAndPaneLayout("below", 1),
+            line = None
+            placeholder = wording.format_empty_list_text(
+                window_state.machine_state_for_entry(None).fleet, describe_machines_with_stale_data(window_state)
             )
+            shape = layout.ListAndPaneLayout("below", 1)
             placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""
         elif line is None:
-            placeholder, shape = (
-                wording.format_no_filter_matches_text(),
-                layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape,
-            )
+            placeholder = wording.format_no_filter_matches_text()
+            shape = layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape
         shape = self._widen_list_if_pane_needs_less(shape, line)
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)

@@ -66,10 +66,8 @@ class AgentListScreen(BaseScreen[None]):
         self.selection = AgentSelection(
             window_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
         )
-        self.pane, self.prompt_bar = (
-            AgentPane(window_state),
-            PromptBoxWithQueueSummary(window_state, self._handle_prompt_box_toggle),
-        )
+        self.pane = AgentPane(window_state)
+        self.prompt_bar = PromptBoxWithQueueSummary(window_state, self._handle_prompt_box_toggle)
         self._cockpit = AgentListScreenLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenWorkTracker(self)
         self.terminal = TerminalFocusController(
@@ -84,10 +82,8 @@ class AgentListScreen(BaseScreen[None]):
         self.agents = AgentActions(
             self, self.selection, self.terminal, self._availability, self.terminal_size, connections
         )
-        window_state.on_answered, window_state.on_open_prompt = (
-            self.answerer.select_next_waiting_agent,
-            self._open_prompt_draft,
-        )
+        window_state.on_answered = self.answerer.select_next_waiting_agent
+        window_state.on_open_prompt = self._open_prompt_draft
 
     def compose(self) -> ComposeResult:
         with Vertical(id="banners"):

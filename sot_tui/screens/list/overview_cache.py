@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet import labels, overview
-from sot_tui.fleet.overview import AgentListSnapshot
+from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 from sot_tui.fleet.roster import JOINED_FIELDS, get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.user_marks import UserMarks
@@ -19,7 +19,6 @@ from sot_tui.fleet.values import Fleet, State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.overview import AgentListEntry
 
 AHEAD_SECS = 20
 """How far ahead an entry is computed. Time alone must not change an entry and change it back within this period."""

@@ -9,14 +9,13 @@ from typing import TYPE_CHECKING
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.requests import guards
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.main_layout import AgentListScreenLayout
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection

@@ -17,18 +17,18 @@ from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.program import get_own_command_name_or_path
 from sot_tui.comm.home import PROTOCOL_VERSION
-from sot_tui.engine.client import MessageKind
+from sot_tui.engine.client import InboxMessage, MessageKind
 from sot_tui.fleet import explanation
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.from_registry import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE
 from sot_tui.fleet.labels import build_agent_label_from_unique_name
-from sot_tui.fleet.overview import AgentListSection, quote_title
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection, quote_title
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
 from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
 from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
-from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
+from sot_tui.fleet.values import EngineRole, Fleet, RegistryReadStatus, RowSnapshot, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.planned.wording import format_planned_task
@@ -37,10 +37,7 @@ from sot_tui.screens.requests.edits import shorten_summary
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.client import InboxMessage
-    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values import Fleet, RowSnapshot
 
 _LINES = Content("\n")
 _DASHBOARD_SUMMARY_STATES = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})

@@ -96,10 +96,8 @@ class MachinesDialog(Dialog[str]):
         if state is None:
             status, style = "its agents are not shown", "dim"
         elif state.outage:
-            status, style = (
-                state.outage.format_short_status(state.local_machine_time()).removeprefix(f"{name} "),
-                "warn",
-            )
+            status = state.outage.format_short_status(state.local_machine_time()).removeprefix(f"{name} ")
+            style = "warn"
         else:
             count = sum(entry.machine == name for entry in state.all_agents.entries.values())
             status, style = f"connected · {show.pluralize(count, 'agent')}", "second"

@@ -14,7 +14,7 @@ from textual.content import Content
 from textual.widgets import Button, Input, TextArea
 
 from sot_tui.comm.names import is_valid_handle
-from sot_tui.engine.client import PromptTarget
+from sot_tui.engine.client import InboxMessage, PromptTarget
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 
@@ -156,10 +155,8 @@ class ComposeScreen(Dialog[None]):
         """Restore the draft, and focus the recipient field if it is empty, otherwise the text."""
         draft, recipient_field = self._draft, self.get_cached_child("compose-to", TextField)
         draft.is_editing = True
-        recipient_field.intercepted_keys, recipient_field.key_handler = (
-            frozenset({"tab", "enter", "up", "down"}),
-            self._handle_recipient_key,
-        )
+        recipient_field.intercepted_keys = frozenset({"tab", "enter", "up", "down"})
+        recipient_field.key_handler = self._handle_recipient_key
         recipient_field.border_title = Content("To")
         recipient_field.display = not draft.to_all
         self._suggestions = Autocomplete(

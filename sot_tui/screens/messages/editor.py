@@ -16,7 +16,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from textual.app import SuspendNotSupported
+from textual.app import App, SuspendNotSupported
 
 from sot_tui.base import user_input
 from sot_tui.engine.client import CreateTempFileForEditor, ReadAndDeleteEditorFile
@@ -24,8 +24,6 @@ from sot_tui.screens import show
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-
-    from textual.app import App
 
     from sot_tui.screens.window_state import WindowState
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from textual import work
 
-from sot_tui.engine.client import MarkMessageBatchRead, MessageKind, MessagePage, ReadInbox
+from sot_tui.engine.client import InboxMessage, MarkMessageBatchRead, MessageKind, MessagePage, ReadInbox
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -27,7 +27,6 @@ from sot_tui.screens.widgets.lines import LineList, LineNumberKeys
 if TYPE_CHECKING:
     from textual.widget import AwaitMount
 
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.screens.window_state import WindowState
 
 RETRY_SECS = 2.0

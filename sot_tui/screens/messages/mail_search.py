@@ -15,7 +15,7 @@ from textual import on, work
 from textual.widgets import Input
 
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.engine.client import MessageKind, SearchMail
+from sot_tui.engine.client import InboxMessage, MessageKind, SearchMail
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.messages.mail import InboxScreen
@@ -26,7 +26,6 @@ from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 if TYPE_CHECKING:
     from textual.widget import AwaitMount, Widget
 
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.screens.window_state import WindowState
 
 MAX_RESULTS = 2000
@@ -103,11 +102,9 @@ class MailResultsScreen(MessageListScreen):
 
         With `fresh`, results are shown as they arrive. Otherwise the old results stay until the search has finished.
         """
-        self._searching, self._searched_at, self._mail_at_search = (
-            True,
-            self.window_state.now(),
-            self.window_state.fleet.mail,
-        )
+        self._searching = True
+        self._searched_at = self.window_state.now()
+        self._mail_at_search = self.window_state.fleet.mail
         results: dict[str, InboxMessage] = {}
         try:
             await self._fetch_search_results_in_batches(results, fresh=fresh)

@@ -17,7 +17,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.messages import compose, message_list
-from sot_tui.screens.messages.drafts import format_address
+from sot_tui.screens.messages.drafts import Draft, format_address
 from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.recipients import format_recipient_names
 from sot_tui.screens.prompts.sending import start_sending_draft
@@ -28,7 +28,6 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine,
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
 _NAME_CELLS = 20
@@ -102,10 +101,8 @@ class DraftsScreen(BaseScreen[None]):
 
     @on(LineList.Moved, "#index")
     def _show_preview(self) -> None:
-        head, text = (
-            self.get_cached_child("letter-head", show.SanitizedTextWidget),
-            self.get_cached_child("letter-text", TextViewer),
-        )
+        head = self.get_cached_child("letter-head", show.SanitizedTextWidget)
+        text = self.get_cached_child("letter-text", TextViewer)
         draft = self._selected_draft()
         if draft is None:
             head.set_content(show.make_sanitized_content("No drafts", "$faint"))

@@ -11,12 +11,10 @@ from operator import attrgetter, is_not
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.screens.output.screen_cells import UNKNOWN_CELL
+from sot_tui.screens.output.screen_cells import UNKNOWN_CELL, OuterTerminalCell
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-
-    from sot_tui.screens.output.screen_cells import OuterTerminalCell
 
     Lines = Sequence[list[OuterTerminalCell]]
 

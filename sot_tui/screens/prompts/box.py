@@ -84,10 +84,8 @@ class PromptBox(Vertical):
         """Set the title and the hint on the box's border."""
         if self._labels != (title, hint):
             self._labels = (title, hint)
-            self.field.border_title, self.field.border_subtitle = (
-                show.make_sanitized_content(title),
-                show.make_sanitized_content(hint) or None,
-            )
+            self.field.border_title = show.make_sanitized_content(title)
+            self.field.border_subtitle = show.make_sanitized_content(hint) or None
 
     def show_error(self, error: str) -> None:
         """Show an error above the field. An empty string hides the error line."""

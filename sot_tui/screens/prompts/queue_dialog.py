@@ -17,7 +17,7 @@ from sot_tui.engine.client import (
     SetPromptQueuePaused,
 )
 from sot_tui.fleet.planned.conditions import format_condition
-from sot_tui.fleet.values import NO_QUEUE
+from sot_tui.fleet.values import NO_QUEUE, PromptQueue, QueuedPrompt
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import PromptQueue, QueuedPrompt
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState

@@ -215,10 +215,8 @@ class PullRequestDialog(YesNoDialog[None]):
 
     def _update_buttons(self) -> None:
         for name in ("confirm", "reply"):
-            button, is_refused = (
-                self.get_cached_child(f"pull-{name}", Button),
-                bool(self.explain_why_action_unavailable(name)),
-            )
+            button = self.get_cached_child(f"pull-{name}", Button)
+            is_refused = bool(self.explain_why_action_unavailable(name))
             if button.has_focus and is_refused:
                 self.set_focus(None)  # a second Enter must not land on Cancel
             button.display = not is_refused

@@ -5,12 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import PullRequestJobProgress, WaitForPullRequestJob
+from sot_tui.engine.client import Command, PullRequestJobProgress, WaitForPullRequestJob
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.client import Command
     from sot_tui.screens.window_state import WindowState
 
 AGENT_GONE = "That agent is no longer in the list"

@@ -8,18 +8,15 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base import paths
-from sot_tui.fleet.overview import STATE_LABELS
+from sot_tui.fleet.overview import STATE_LABELS, AgentListEntry
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import Fleet, State
 from sot_tui.screens import show
 from sot_tui.screens.changes.status_text import find_git_status
 from sot_tui.work.summary import ALL_COMMITTED
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-
-    from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
 
 
 def format_pane_header(

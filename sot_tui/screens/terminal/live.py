@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.message import Message
 
-from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.client import EngineClient, TerminalUnavailable, TerminalViewer
 from sot_tui.screens.terminal.picture import TerminalDisplay
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import EngineClient, TerminalViewer
     from sot_tui.fleet.values import RowSnapshot
 
 RETRY_SECS, RETRY_COUNT = 0.3, 10

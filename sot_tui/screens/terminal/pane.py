@@ -20,7 +20,7 @@ from textual.widgets import Input
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import ReadInbox
+from sot_tui.engine.client import InboxMessage, ReadInbox
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import actions, show
 from sot_tui.screens.changes import status_text
@@ -39,7 +39,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.terminal.question import DetectedTerminalDialog
@@ -95,10 +94,8 @@ class AgentPane(Horizontal):
         self.is_entered = False
         """Whether the user has moved the focus into the pane, to type or to read."""
         self.search_field = TextField(id="row-words", compact=True, select_on_focus=False, max_length=200)
-        self.search_field.intercepted_keys, self.search_field.key_handler = (
-            frozenset({"escape", "enter", "up", "down"}),
-            self.handle_search_key,
-        )
+        self.search_field.intercepted_keys = frozenset({"escape", "enter", "up", "down"})
+        self.search_field.key_handler = self.handle_search_key
         self._labels = {
             name: show.SanitizedTextWidget(id=name) for name in ("divider", "card", "known", "panel", "row-found")
         }
@@ -311,12 +308,10 @@ class AgentPane(Horizontal):
 
     def _show_question(self, line: AgentListEntry | None, width: int) -> tuple[ShownQuestionState, range]:
         """Show the agent's open question, if any. Return what was shown, and the window rows that it occupies."""
-        fleet, now, view, entered = (
-            self._window_state.fleet,
-            self._window_state.now(),
-            self.view,
-            self.is_entered,
-        )
+        fleet = self._window_state.fleet
+        now = self._window_state.now()
+        view = self.view
+        entered = self.is_entered
         request, dialog = self._find_open_request_and_dialog(line)
         self._keys_by_row, self._terminal_rows = {}, None
         if line and self.shows_conversation:
@@ -365,11 +360,9 @@ class AgentPane(Horizontal):
     def _show_question_below_conversation(
         self, line: AgentListEntry, request: AgentQuestion | None, width: int
     ) -> tuple[ShownQuestionState, range]:
-        fleet, now, note = (
-            self._window_state.fleet,
-            self._window_state.now(),
-            self.request_view.show_note_instead_of_question,
-        )
+        fleet = self._window_state.fleet
+        now = self._window_state.now()
+        note = self.request_view.show_note_instead_of_question
         self.view.display = False
         self.conversation.display = self.is_entered or not request or self._does_question_fit_in_pane(request, width, 1)
         if request:

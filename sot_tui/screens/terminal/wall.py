@@ -14,7 +14,7 @@ from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import Click
 
-    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
 

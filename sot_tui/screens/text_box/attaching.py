@@ -5,17 +5,14 @@ from __future__ import annotations
 import asyncio
 import os
 import shlex
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from urllib.parse import unquote
 
 from sot_tui.agents.prompting import syntax
 from sot_tui.agents.prompting.attachments import AttachmentStore
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import CheckAttachments, PromptTarget, UploadAttachment
-
-if TYPE_CHECKING:
-    from sot_tui.engine.client import EngineClient
+from sot_tui.engine.client import CheckAttachments, EngineClient, PromptTarget, UploadAttachment
 
 _DROP_CHARS = 8192
 

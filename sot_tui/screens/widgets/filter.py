@@ -48,10 +48,8 @@ class FilterLine(Horizontal):
         field = TextField(
             id=FILTER_INPUT_ID, restrict=_ALLOWED_INPUT, max_length=_MAX_LENGTH, compact=True, select_on_focus=False
         )
-        field.intercepted_keys, field.key_handler = (
-            frozenset({"enter", "up", "down", "escape"}),
-            self._clear_filter_or_focus_list,
-        )
+        field.intercepted_keys = frozenset({"enter", "up", "down", "escape"})
+        field.key_handler = self._clear_filter_or_focus_list
         yield field
         yield show.ClickableText(self.clear, id="filter-count")
 

@@ -7,13 +7,13 @@ line has moved in between.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 from time import monotonic
 from typing import TYPE_CHECKING, ClassVar, overload
 
 from rich.segment import Segment
-from rich.style import Style as RichStyle
+from rich.style import Style, Style as RichStyle
 from textual.geometry import Size
 from textual.message import Message
 from textual.scroll_view import ScrollView
@@ -25,9 +25,6 @@ from sot_tui.screens.show import cell_width as cells
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from rich.style import Style
     from textual import events
     from textual.binding import BindingType
 

@@ -45,10 +45,8 @@ def main(argv: list[str]) -> int:
     if argv == ["--index"]:
         write_stdout(f"{index.update_index(archive):,} files are indexed in {index.index_path(os.environ)}\n")
         return ExitCode.OK
-    terms, limit = (
-        text_search.parse_query(" ".join(args.positionals)),
-        args.values_by_option_name.get("--limit", "9" * 9),
-    )
+    terms = text_search.parse_query(" ".join(args.positionals))
+    limit = args.values_by_option_name.get("--limit", "9" * 9)
     error = (
         "--index takes no other arguments"
         if args.has_option("--index")

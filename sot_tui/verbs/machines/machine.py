@@ -7,17 +7,13 @@ import sys
 
 from sot_tui.base import about, options, program
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.verbs.machines import listings, remote_agents
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import bridge, endpoints
 from sot_tui.wire.machines import adding, installing, ssh, stored
 from sot_tui.wire.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:

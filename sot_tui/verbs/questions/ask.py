@@ -92,10 +92,8 @@ def _is_user_reachable(home: CommHome, snapshot: registry.Registry, user: str) -
 
     The registry is not enough: it lists the user as online for minutes after the last dashboard closes.
     """
-    is_live, engine = (
-        registry.is_entry_recently_seen(snapshot.entry(user), home.clock.now()),
-        LocalEngineClient(home, os.environ),
-    )
+    is_live = registry.is_entry_recently_seen(snapshot.entry(user), home.clock.now())
+    engine = LocalEngineClient(home, os.environ)
     if is_live and operators.is_operator_handle(home, user):
         with suppress(RefusedError):  # an older or busy daemon: fall back to the registry
             return bool(

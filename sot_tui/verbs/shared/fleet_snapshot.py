@@ -9,12 +9,11 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import scan
 from sot_tui.fleet.from_registry import REGISTRY_UNREADABLE
-from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 from sot_tui.verbs.shared.console import print_stderr
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Fleet
 
 

@@ -12,7 +12,7 @@ from sot_tui.verbs import send
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
 from sot_tui.wire.prompts import send_prompt
-from sot_tui.work.merge.context import MergeFailureReason
+from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.session.identity import SessionIdentity
-    from sot_tui.work.merge.context import MergeResult
 
 
 def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeResult]], method: str) -> bool:

@@ -8,7 +8,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.github import status_text
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
@@ -18,7 +18,6 @@ from sot_tui.work.pulls.tracking import PullRequestTracker
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:
@@ -60,10 +59,8 @@ def main(argv: list[str]) -> int:
             status_text.describe_pull_request_status(pull_request, now, detailed=True),
         ]
         for file in facts.files:
-            (added, removed), about = (
-                summary.format_line_counts(file.added, file.removed),
-                summary.describe_file_change(file),
-            )
+            added, removed = summary.format_line_counts(file.added, file.removed)
+            about = summary.describe_file_change(file)
             lines.append(f"{added:>7} {removed:>6}  {file.path}{about and f'  ({about})'}")
         write_stdout("".join(f"{sanitize_line(diff.reveal_hidden_characters(line))}\n" for line in lines if line))
     return report_failure(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else ExitCode.OK

@@ -15,7 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants, scan
 from sot_tui.fleet.checks.current import list_passed_agents
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
@@ -39,7 +39,6 @@ from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
     from sot_tui.session.identity import SessionIdentity

@@ -7,18 +7,14 @@ import os
 from sot_tui.agents.reviewers import REVIEWERS
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, sanitize_lines
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.status import reviews
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.work.review.comments import format_location
 from sot_tui.work.review.store import ReviewStore
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 USAGE = """\
 Examples:

@@ -12,7 +12,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity, routes
 from sot_tui.verbs.shared.caller import identify_caller
@@ -20,7 +20,6 @@ from sot_tui.verbs.shared.console import print_result, print_stderr, report_fail
 from sot_tui.work import git, worktree_state
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
     from sot_tui.work.worktrees import WorktreeState
 
