@@ -82,9 +82,9 @@ def test_list_opens_on_the_summary_with_questions_then_failures_then_a_stack_fro
     window.press("W")
     window.wait_for_text("2 passed, 1 failed, 1 asks")
     window.press("Escape")
-    window.wait_for_text("check passed")
+    window.wait_for_text(" passed +")
     window.type("/is:failed")
-    window.wait_for_text_gone("check passed")
+    window.wait_for_text_gone(" passed +")
     window.wait_for_text("check failed")
 
 
@@ -96,7 +96,7 @@ def test_one_key_shows_a_failure_and_another_sends_it_to_the_agent(shop, machine
     window.wait_for_text("r ask agent")
     window.wait_for_text("started")
     window.press("r")
-    window.wait_for_text("check passed")
+    window.wait_for_text(" passed +")
     assert "> FAILED test_tax" in heard()[1]
 
 
@@ -112,7 +112,7 @@ def test_choice_in_the_projects_question_starts_the_checks_and_a_merge_offers_wh
     window.press("Up", "Right")
     window.wait_for_text("● also after each turn")
     window.press("C-s")
-    window.wait_for_text("check passed")
+    window.wait_for_text(" passed +")
     window.press("M")
     window.wait_for_text("● commit first")
 

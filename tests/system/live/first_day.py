@@ -133,6 +133,7 @@ class NewUser:
         self.terminal.wait_for_text("^s start")
         self.write(task)
         if self.agent is not catalog.DEFAULT:
+            self.terminal.press("Tab")
             self.terminal.click(f"○ {self.agent.name}")
             self.terminal.wait_for_text(f"● {self.agent.name}")
         self.terminal.press("C-s")
