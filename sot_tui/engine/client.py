@@ -16,7 +16,6 @@ from sot_tui.engine.command_types.command import (
     Command as Command,
     CommandOrigin as CommandOrigin,
 )
-from sot_tui.engine.command_types.composing import *  # noqa: F403
 from sot_tui.engine.command_types.events import *  # noqa: F403
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.history import *  # noqa: F403
@@ -27,7 +26,6 @@ from sot_tui.engine.command_types.mail import *  # noqa: F403
 from sot_tui.engine.command_types.merges import *  # noqa: F403
 from sot_tui.engine.command_types.needs import *  # noqa: F403
 from sot_tui.engine.command_types.planned import *  # noqa: F403
-from sot_tui.engine.command_types.projects import *  # noqa: F403
 from sot_tui.engine.command_types.prompts import *  # noqa: F403
 from sot_tui.engine.command_types.pulls import *  # noqa: F403
 from sot_tui.engine.command_types.reviews import *  # noqa: F403

@@ -22,23 +22,23 @@ from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions import prompt_intake, waiting_prompts
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
+from sot_tui.engine.event_log import RefusalLogRateLimiter
 from sot_tui.engine.features import SERVICES
 from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed, ServiceRecovered
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.status import GitStatusService
-from sot_tui.engine.history import commands as history_commands
+from sot_tui.engine.history import service as history_commands
 from sot_tui.engine.home import commands as home_commands
 from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.home.initializer import MailFolderInitializer
 from sot_tui.engine.hosting import HOST_TRY_SECS, EngineWriteLock
-from sot_tui.engine.limits import commands as limit_commands
+from sot_tui.engine.limits import continuing as limit_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.merges import commands as merge_commands, send_back
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
 from sot_tui.engine.prompts import attaching, commands as prompt_commands, completions as prompt_completions
 from sot_tui.engine.pulls import commands as pull_request_commands
-from sot_tui.engine.refusal_log import RefusalLogRateLimiter
 from sot_tui.engine.service_supervisor import ServiceSupervisor
 from sot_tui.engine.system import free_memory, machine_setup
 from sot_tui.engine.terminals.services import TerminalServices

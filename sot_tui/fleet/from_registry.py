@@ -9,13 +9,14 @@ from types import MappingProxyType
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import names, registry
-from sot_tui.fleet import registry_entry, snoozes
-from sot_tui.fleet.values import Agent, Fleet, RegistryReadResult, RegistryReadStatus
+from sot_tui.comm import facts, names, registry
+from sot_tui.fleet import snoozes
+from sot_tui.fleet.values import Agent, Fleet, RegistryReadResult, RegistryReadStatus, State
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from typing import Any
 
     from sot_tui.base.config import Config
     from sot_tui.comm.home import CommHome
@@ -27,6 +28,15 @@ MISSING_REGISTRY_ADVICE = "nothing is to be done by hand: the next join makes it
 """The advice for a missing registry."""
 UNREADABLE_REGISTRY_ADVICE = "fixed by hand: move {path} aside; the next comm command creates an empty one"
 """The protocol's advice for a registry that stays unreadable. It is never repaired automatically."""
+_STATES_BY_NAME = {
+    state.value: state for state in (State.BLOCKED, State.DONE, State.WORKING, State.WAITING, State.IDLE)
+}
+_FACTS_BY_STATE = {
+    State.BLOCKED: ("dialog", "question"),
+    State.WORKING: ("floor",),
+    State.WAITING: ("waiting",),
+    State.DONE: ("done",),
+}
 
 
 class ParsedRegistryAgents(NamedTuple):
@@ -46,7 +56,7 @@ def parse_registry_agents(snapshot: Registry, previous: ParsedRegistryAgents = _
     agents = {
         handle: previous.agents[handle]
         if handle in texts and previous_texts.get(handle) == texts[handle]
-        else registry_entry.parse_agent(handle, snapshot.entries_by_handle[handle])
+        else parse_agent(handle, snapshot.entries_by_handle[handle])
         for handle in sorted(snapshot.entries_by_handle)
     }
     return ParsedRegistryAgents(MappingProxyType(agents), texts)
@@ -98,3 +108,53 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
     return initial._replace(
         operator="", agents=MappingProxyType(others), aside=snoozes.read_snoozes(home, environ).by_handle
     )
+
+
+def parse_agent(handle: str, entry: object) -> Agent:
+    """Parse a registry entry. Fields of the wrong type are treated as missing."""
+    if not isinstance(entry, dict):
+        return Agent(handle, malformed=True)
+    recorded = _STATES_BY_NAME.get(_get_string_field(entry, "state"))
+    set_facts = [
+        name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False
+    ]
+    summary = _get_string_field(entry, "summary")
+    if recorded is None and (
+        set_facts or entry.get("status_at") == ""
+    ):  # the reference implementation shows this as idle
+        derived = facts.derive_work_state(entry)
+        recorded, summary = _STATES_BY_NAME[derived.state], derived.summary
+    return Agent(
+        handle,
+        host=_get_string_field(entry, "host"),
+        workspace_id=_get_string_field(entry, "workspace_id"),
+        repo=_get_string_field(entry, "repo"),
+        root=_get_string_field(entry, "root"),
+        expertise=_get_string_list_field(entry, "expertise"),
+        status=_get_string_field(entry, "status"),
+        state=recorded,
+        summary=summary,
+        fact=_find_field_that_set_state(recorded, set_facts),
+        by=_get_string_field(entry, "floor"),
+        done="done" in set_facts,
+        joined=_get_string_field(entry, "joined"),
+        last_seen=_get_string_field(entry, "last_seen"),
+        status_at=_get_string_field(entry, "status_at"),
+        question=_get_string_field(entry, "question") if "question" in set_facts else None,
+        waiting=_get_string_field(entry, "waiting") if "waiting" in set_facts else None,
+        note=_get_string_field(entry, "note"),
+    )
+
+
+def _get_string_field(entry: dict[str, Any], key: str) -> str:
+    value = entry.get(key)
+    return value if isinstance(value, str) else ""
+
+
+def _get_string_list_field(entry: dict[str, Any], key: str) -> tuple[str, ...]:
+    value = entry.get(key)
+    return tuple(item for item in value if isinstance(item, str)) if isinstance(value, list) else ()
+
+
+def _find_field_that_set_state(state: State | None, set_facts: list[str]) -> str:
+    return next((name for name in _FACTS_BY_STATE.get(state, ()) if name in set_facts), "") if state else ""

@@ -8,12 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import logging
 import os
 import signal
 import sys
+import threading
+import warnings
 from contextlib import suppress
 
-from sot_tui.base import config as settings
+from sot_tui.base import config as settings, crash_log
 from sot_tui.base.config import Config, SettingSource
 from sot_tui.base.text import is_utf8_locale, sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -24,7 +27,6 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
-from sot_tui.screens.quiet_terminal import redirect_python_warnings_to_log
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
@@ -164,3 +166,24 @@ def _make_ascii_filter(config: Config) -> AsciiFilter | None:
     if requested or (not utf8 and config.sources["ascii"] is SettingSource.DEFAULT):
         return AsciiFilter(all_characters=not utf8)
     return None
+
+
+class _WarningsLogHandler(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        """Log where a record came from. Its text is left out, because it may quote a task's arguments."""
+        source = f"{record.levelname} from {record.name} at {record.pathname}:{record.lineno}"
+        crash_log.log_warning(os.environ, source, record.exc_info[1] if record.exc_info else None)
+
+
+def redirect_python_warnings_to_log() -> None:
+    """Send log records, warnings and uncaught thread exceptions to the warnings log until the process exits.
+
+    By default they go to stderr. That would corrupt the screen, and block the engine thread whenever the terminal stops
+    reading output.
+    """
+    logging.getLogger().addHandler(_WarningsLogHandler(logging.WARNING))
+    warnings.showwarning = lambda message, category, filename, lineno, file=None, line=None: crash_log.log_warning(  # noqa: ARG005
+        os.environ, f"{category.__name__} at {filename}:{lineno}"
+    )
+    threading.excepthook = lambda args: crash_log.log_warning(os.environ, "a thread failed", args.exc_value)
+    sys.unraisablehook = lambda args: crash_log.log_warning(os.environ, "an exception was ignored", args.exc_value)

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from sot_tui.engine.client import CommandOrigin, CommandOriginChannel
-from sot_tui.engine.refusal_log import BURST, REFILL_SECS, RefusalLogRateLimiter
+from sot_tui.engine.event_log import BURST, REFILL_SECS, RefusalLogRateLimiter
 from tests.answers.questions.conftest import read_event_log
 from tests.answers.test_answers import DIALOG, TYPE_ONE
 from tests.support.e2e.cli_sandbox import COMMAND

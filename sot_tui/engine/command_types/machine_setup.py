@@ -1,10 +1,11 @@
-"""Commands that set up agents' hooks and push notifications on the engine's machine."""
+"""Commands that set up the engine's machine: agents' hooks, push notifications, and a project's worktrees."""
 
 from __future__ import annotations
 
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe  # noqa: TC001  (decoding uses them)
 
 
 @frozen
@@ -56,3 +57,28 @@ class ApplyPushSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply
     address: str
     confirmed_agents: str
     """`agents_without_hooks` as the user saw it. If that has changed, nothing is done."""
+
+
+@frozen
+class ProjectQuestionResult(ResultWithErrorField):
+    question: ProjectQuestion | None = None
+    fault: str = ""
+
+
+@frozen
+class ReadProjectQuestion(Command[ProjectQuestionResult], name="read_project_settings", access=READS):
+    """Return what a project copies into its worktrees and its commands, with proposals for what is not set."""
+
+    folder: str
+    only_if_due: bool = False
+    """Propose nothing if the user has answered before."""
+
+
+@frozen
+class AnswerProjectQuestion(Command[CommandOutcome], name="save_project_settings", if_refused="nothing was saved"):
+    """Store a project's settings and approve its commands. Without an answer, store that the user declined."""
+
+    folder: str
+    answer: ProjectRecipe | None = None
+    check_turns: bool | None = None
+    """Whether the check runs at each turn's end. None leaves that as it is."""

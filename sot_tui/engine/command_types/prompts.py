@@ -1,13 +1,22 @@
-"""Commands that give an agent a prompt from the user, and manage its queue."""
+"""Commands that complete a prompt, attach files to it, give it to an agent, and manage the agent's queue."""
 
 from __future__ import annotations
 
 from dataclasses import field
 from typing import Self
 
+from sot_tui.agents.prompting.attachments import AttachmentPart  # noqa: TC001  (a command is read by its types)
 from sot_tui.base.json_values import OMITTED_IF_EMPTY
 from sot_tui.engine.command_types import released_texts
-from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, CommandResult
+from sot_tui.engine.command_types.command import (
+    READS,
+    USER_ONLY,
+    WRITES,
+    Command,
+    CommandOutcome,
+    CommandResult,
+    ResultWithErrorField,
+)
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PROMPT_CHARS as PROMPT_CHARS  # noqa: PLC0414
@@ -102,3 +111,68 @@ class InterruptTurn(Command[CommandOutcome], name="interrupt_turn", access=USER_
     """Stop an agent's turn as Esc does, and pause its queue until the user resumes it."""
 
     to: str
+
+
+@frozen
+class PromptTarget:
+    """Whom a text is for: a listed agent, or one that is yet to start."""
+
+    to: str = ""
+    """As in `SendPrompt`. If it is empty, the other fields describe the new agent."""
+    agent: str = ""
+    folder: str = ""
+
+
+@frozen
+class Completion:
+    """All of its strings are untrusted."""
+
+    text: str
+    """Replaces the typed word."""
+    detail: str = ""
+    label: str = ""
+    """Shown instead of a long `text`."""
+
+
+@frozen
+class Completions(ResultWithErrorField):
+    items: tuple[Completion, ...] = ()
+    fault: str = ""
+
+
+@frozen
+class CompleteWord(Command[Completions], name="complete_word", access=READS):
+    """Return the files for `@word`, the commands and skills for `/word`, or the issue for `#123`."""
+
+    target: PromptTarget
+    word: str
+
+
+@frozen
+class AttachmentReport(CommandResult):
+    good: bool
+    sentence: str = ""
+    """If `good`: what the agent would get only as text, for the user to read before sending."""
+    missing: tuple[str, ...] = ()
+    """The tags of the attachments that the sender must upload first."""
+    as_paths: bool = False
+    """An attachment would arrive as a path, although the agent may attach it when it is typed."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
+
+
+@frozen
+class CheckAttachments(Command[AttachmentReport], name="check_attachments", access=READS):
+    """Say what would become of a prompt's attachments and mentions."""
+
+    target: PromptTarget
+    text: str
+
+
+@frozen
+class UploadAttachment(Command[CommandOutcome], name="upload_attachment", access=WRITES, if_refused=""):
+    """Store one piece of an attached file. The pieces go in order, before the prompt or task that names the file."""
+
+    part: AttachmentPart

@@ -1,34 +1,47 @@
-"""Searches past conversations for dashboards, and decides which conversation logs a dashboard may read.
+"""Searches and reads past conversations for dashboards, and prepares to resume them.
 
-A log is opened only if it belongs to a listed agent, or if a search has reported it.
+A log is opened only if it belongs to a listed agent, or if a search has reported it. It is read in large pages, because
+each request from another machine costs a round trip.
 """
 
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from functools import partial
+from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
+from sot_tui.agents.transcripts.reading.entries import LogReplacedError, entry_matches_query
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
     CONVERSATIONS_LIMIT,
     FINISHED_TASKS_LIMIT,
+    AlternativeResumeFolders,
+    CommandOutcome,
+    ConversationPage,
     ConversationSearchHit,
     ConversationSearchResults,
+    CreateFolderForResume,
+    FindAlternativeResumeFolders,
     FinishedTask,
     FinishedTaskGroup,
     FinishedTasksThisWeek,
+    ListFinishedWork,
+    ReadConversationPage,
+    SearchConversations,
 )
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.history import log_pages
-from sot_tui.history import finished, merge_status, search
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
+from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.history import finished, merge_status, search, substitute_folder
+from sot_tui.history.files import TranscriptArchive
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import ConversationPage, ListFinishedWork, ReadConversationPage, SearchConversations
+    from sot_tui.agents.transcripts.reading.entries import TranscriptEntry, TranscriptReader
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values import Fleet
-    from sot_tui.history.files import TranscriptArchive
 
 ABANDONED_SECS = 10.0
 """A search is stopped when nobody has fetched its results for this long."""
@@ -36,6 +49,10 @@ _CHECK_SECS, _LONGEST_WAIT_SECS = 0.02, 1.0
 """How often a waiting request looks for new results, and when it returns without any."""
 _RESULTS_PER_REPLY = 250
 _THREADS = 4
+ENOUGH_ENTRIES, ENOUGH_CHARS = 100, 64_000
+"""A reply grows until it has this many entries or characters, since much of a log is never displayed."""
+READ_SECS, SEARCH_SECS = 0.05, 0.4
+"""After this time, a reply is sent with whatever it has."""
 
 
 class _RunningSearch:
@@ -85,7 +102,7 @@ class HistoryService:
             raise RefusedError("it is not a listed agent's conversation, or one that a search has found")
         if not 0 <= (request.position or 0) < 1 << 62 or request.line < 0:
             raise RefusedError("there is no such position in a log")
-        return await self._page_pool.run(partial(log_pages.read_conversation_page, request))
+        return await self._page_pool.run(partial(read_conversation_page, request))
 
     def has_search(self, search_id: str) -> bool:
         return search_id in self._searches
@@ -161,3 +178,72 @@ def _convert_turn_to_finished_task(turn: finished.FinishedTurn, *, is_headless: 
     return FinishedTask(
         _convert_hit_to_found_conversation(turn.hit), *work, turn.state, is_saved, turn.summary, is_headless
     )
+
+
+@command_handler(ReadConversationPage, rescan=False)
+async def _read_conversation_page(context: CommandContext, command: ReadConversationPage) -> ConversationPage:
+    return await context.get(HistoryService).read_page(context.core.fleet, command)
+
+
+@command_handler(SearchConversations, rescan=False)
+async def _search_conversations(context: CommandContext, command: SearchConversations) -> ConversationSearchResults:
+    if not command.offset and not context.get(HistoryService).has_search(command.search_id):
+        archive = TranscriptArchive(
+            context.home, await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+        )
+        may_index = command.may_index and context.core.fleet.stance is not EngineRole.READ_ONLY
+        context.get(HistoryService).start_search(archive, replace(command, may_index=may_index))
+    return await context.get(HistoryService).fetch_search_results(command.search_id, max(0, command.offset))
+
+
+@command_handler(ListFinishedWork, rescan=False)
+async def _list_finished_agent_tasks(context: CommandContext, command: ListFinishedWork) -> FinishedTasksThisWeek:
+    archive = TranscriptArchive(
+        context.home, await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+    )
+    return await context.get(HistoryService).list_finished_work(archive, command)
+
+
+@command_handler(FindAlternativeResumeFolders, rescan=False)
+async def _find_folders_to_resume_in(
+    context: CommandContext, command: FindAlternativeResumeFolders
+) -> AlternativeResumeFolders:
+    _, repository = await context.in_thread(partial(merge_status.locate_removed_worktree, command.folder))
+    return AlternativeResumeFolders(
+        repository, substitute_folder.make_substitute_folder_path(context.environ, command.past)
+    )
+
+
+@command_handler(CreateFolderForResume, rescan=False)
+async def _create_folder_for_resume(context: CommandContext, command: CreateFolderForResume) -> CommandOutcome:
+    await context.in_thread(partial(substitute_folder.create_substitute_folder, context.environ, command.folder))
+    return CommandOutcome(good=True)
+
+
+def read_conversation_page(request: ReadConversationPage) -> ConversationPage:
+    """Read the requested part of a log. The caller must have checked that the path is a conversation's."""
+    log = logs.open_transcript(request.agent, request.path, request.conversation)
+    log.file_identity = request.file_identity
+    try:
+        return _read_until_page_is_full(log, request)
+    except LogReplacedError:
+        return ConversationPage(was_replaced=True)
+    except OSError as error:
+        return ConversationPage(is_missing=isinstance(error, FileNotFoundError), fault=error.strerror or str(error))
+
+
+def _read_until_page_is_full(log: TranscriptReader, request: ReadConversationPage) -> ConversationPage:
+    position = log.find_line_offset(request.line) if request.line else request.position
+    is_forward = request.forward and position is not None
+    deadline = monotonic() + (SEARCH_SECS if request.query else READ_SECS)
+    entries: list[TranscriptEntry] = []
+    first = None
+    while True:
+        page = log.read_page_after(position or 0) if is_forward else log.read_page_before(position)
+        first, position = first or page, page.end if is_forward else page.start
+        wanted = [entry for entry in page.entries if not request.query or entry_matches_query(entry, request.query)]
+        entries = entries + wanted if is_forward else wanted + entries
+        is_full = len(entries) >= ENOUGH_ENTRIES or sum(len(entry.text) for entry in entries) >= ENOUGH_CHARS
+        if is_full or (request.query and entries) or not page.has_more or monotonic() > deadline:
+            start, end = (first.start, page.end) if is_forward else (page.start, first.end)
+            return ConversationPage(tuple(entries), start, end, page.has_more, log.file_identity)

@@ -3,6 +3,11 @@
 Each refresh (heartbeat) writes the registry, and any write removes a registry lock left by a dead process. The user
 should be the one to decide on that removal. So heartbeats pause while the dialog for removing the lock is open. They
 also pause for up to five minutes if such a lock exists while a dashboard is open.
+
+An agent may be idle for hours and counts as alive while it runs. Only `last_seen` of existing entries is updated: no
+entry is created, and status fields and other machines' entries are not touched. If locking, reading or writing the
+registry fails, the update is skipped (LIV-05). A warning with the addresses (handles) and the lock's message is then
+logged each minute, because messages to an agent start failing once its `last_seen` is ten minutes old.
 """
 
 from __future__ import annotations
@@ -11,27 +16,101 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base.clock import Clock, format_timestamp
 from sot_tui.comm import registry
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine import operator
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed
-from sot_tui.engine.home import liveness
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy, scan
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values import Fleet, RegistryReadStatus
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry_json import Registry
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.row_manager import RowManager
 
+TICK_SECS = 2.0
+"""How often to check which rows are running (docs/reference/socket.md)."""
+PASS_SECS = 60.0
+"""How often `last_seen` is updated while the set of handles stays the same (LIV-04)."""
+UPDATE_FAILED_WARNING = (
+    "row liveness stamp failed: the comm registry could not be locked, read or written; once a row's last stamp is ten "
+    "minutes old, sends to it fail as no live session"
+)
+"""The warning, worded exactly as other daemons log it (LIV-06)."""
 DEAD_LOCK_SECS = 300.0
 """How long a dead holder's lock is left for the user to recover."""
 _READ_SECS = 2.0
 """How long to wait for a readable registry before reporting that the user is not joined."""
+
+
+class HeartbeatSchedule:
+    """Decides when to update agents' `last_seen` times: when the set of agents changes, or after a minute.
+
+    The minute is measured on both the monotonic and the wall clock. The monotonic clock stops while the machine sleeps,
+    but `last_seen` keeps ageing.
+    """
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._handles: tuple[str, ...] = ()
+        self._unregistered: frozenset[str] = frozenset()
+        self._last_monotonic = self._last_wall_time = float("-inf")
+
+    def is_due(self, handles: tuple[str, ...], unregistered: frozenset[str] = frozenset()) -> bool:
+        """Return whether `last_seen` should be updated now for these agent addresses.
+
+        `unregistered` are those without a registry entry. An agent can be running before its entry is written, so the
+        update is repeated when the entry appears.
+        """
+        if not handles and not self._handles:
+            return False
+        elapsed = max(self._clock.monotonic() - self._last_monotonic, abs(self._clock.now() - self._last_wall_time))
+        return handles != self._handles or bool(self._unregistered - unregistered) or elapsed >= PASS_SECS
+
+    def record_heartbeat_round(self, handles: tuple[str, ...], unregistered: frozenset[str] = frozenset()) -> None:
+        """Record that an update of these agents' `last_seen` times was just attempted.
+
+        Call this after a failure too, so that the retry waits until the next update is due.
+        """
+        self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
+        self._unregistered = unregistered
+
+
+def find_agents_awaiting_user_answer(fleet: Fleet) -> list[str]:
+    """Return the addresses of running agents that were started outside sot-tui and wait for the user's answer."""
+    return sorted({question.session for question in fleet.get_mail(fleet.operator).questions} & fleet.sessions.keys())
+
+
+def update_agents_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
+    """Set `last_seen` to now in the registry entries of `handles`, skipping those of other machines.
+
+    Return a warning, or "" on success.
+    """
+
+    def set_last_seen_to_now(contents: Registry) -> bool:
+        now = format_timestamp(home.clock.now())
+        changed = False
+        for handle in handles:
+            entry = contents.entry(handle)
+            if entry is not None and registry.entry_belongs_to_host(entry, host):
+                contents.entries_by_handle[handle] = {**entry, "last_seen": now}
+                changed = True
+        return changed
+
+    if not handles:
+        return ""
+    result = registry.update_registry(home, set_last_seen_to_now, RegistryLockTimeout.TOUCH)
+    if not isinstance(result, registry.RegistryWriteFailed):
+        return ""
+    return f"{UPDATE_FAILED_WARNING} (handles: {', '.join(handles)}). {result.message}"
 
 
 class RegistryHeartbeatSender:
@@ -117,7 +196,7 @@ class RegistryHeartbeatSender:
         This covers agents in sot-tui's terminals, and those elsewhere that can be notified of mail or await the user's
         answer. It pauses while a lock recovery dialog is open.
         """
-        passes = liveness.HeartbeatSchedule(self._home.clock)
+        passes = HeartbeatSchedule(self._home.clock)
         while True:
             outside = (
                 name
@@ -127,14 +206,14 @@ class RegistryHeartbeatSender:
             handles = (
                 *await rows.addresses.read_running_agent_addresses(),
                 *outside,
-                *liveness.find_agents_awaiting_user_answer(self._core.fleet),
+                *find_agents_awaiting_user_answer(self._core.fleet),
             )
             unregistered = frozenset(handle for handle in handles if handle not in self._core.fleet.agents)
             is_due = passes.is_due(handles, unregistered)
-            if is_due and not await self._should_skip_heartbeat(handles, liveness.TICK_SECS):
+            if is_due and not await self._should_skip_heartbeat(handles, TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
-                write_heartbeats = partial(liveness.update_agents_last_seen, self._home, handles, host)
+                write_heartbeats = partial(update_agents_last_seen, self._home, handles, host)
                 warning = await self._core.run_registry_write(
                     "our own write (the stamps of the rows)", write_heartbeats
                 )
@@ -142,7 +221,7 @@ class RegistryHeartbeatSender:
                 if warning:
                     self._core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
             mark_healthy()
-            await wait_for_next_poll(liveness.TICK_SECS)
+            await wait_for_next_poll(TICK_SECS)
 
     async def _should_skip_heartbeat(self, handles: tuple[str, ...], next_s: float) -> bool:
         """Return whether to skip a heartbeat because a dead process has left the registry locked.
@@ -164,9 +243,7 @@ class RegistryHeartbeatSender:
             if isinstance(current_registry, registry.RegistryReadFailed)
             else filter(None, map(current_registry.entry, handles))
         )
-        return all(
-            registry.is_entry_recently_seen(entry, clock.now() + next_s + liveness.PASS_SECS) for entry in entries
-        )
+        return all(registry.is_entry_recently_seen(entry, clock.now() + next_s + PASS_SECS) for entry in entries)
 
     async def _wait_until_registry_readable(self) -> None:
         """Wait until the registry is readable. An unreadable registry is never written to or replaced."""

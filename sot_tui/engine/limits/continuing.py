@@ -1,6 +1,6 @@
 """Sends the prompt "continue" to agents that a usage limit, a reboot or a killed process has interrupted.
 
-An agent gets this prompt at most once per interruption.
+An agent gets this prompt at most once per interruption. It can also be moved to another account, or handed over.
 """
 
 from __future__ import annotations
@@ -9,12 +9,24 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.engine.client import (
+    ChangeAccount,
+    CommandOutcome,
+    ContinueStoppedAgents,
+    EventTopic,
+    HandOverPlan,
+    HandOverWork,
+    PlanHandOver,
+)
+from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.limits import accounts
 from sot_tui.engine.limits.auto_continue import AutoContinuer
+from sot_tui.engine.limits.successors import HandOverService
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.dispatcher import CONTINUE_PROMPT, PromptDispatcher
 from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
@@ -123,3 +135,35 @@ class UsageLimitHandler:
                     good=False, sentence=f"Moved {row.label}, but did not continue it. {outcome.sentence}"
                 )
         return CommandOutcome(good=True, sentence=f"Moved {row.label} to the account {command.account}")
+
+
+@command_handler(ContinueStoppedAgents, log=EventTopic.ROW)
+async def _continue_agents_after_usage_limit(context: CommandContext, command: ContinueStoppedAgents) -> CommandOutcome:
+    return await context.get(UsageLimitHandler).continue_stopped_agents(_require_row_manager(context), command)
+
+
+@command_handler(ChangeAccount, log=EventTopic.ROW)
+async def _change_account(context: CommandContext, command: ChangeAccount) -> CommandOutcome:
+    return await context.get(UsageLimitHandler).change_account(_require_row_manager(context), command)
+
+
+@command_handler(PlanHandOver, rescan=False)
+async def _plan_hand_over(context: CommandContext, command: PlanHandOver) -> HandOverPlan:
+    try:
+        return await context.get(HandOverService).plan(command.row, command.asker)
+    except UnreadableError as error:
+        return command.build_failure(error.message)
+
+
+@command_handler(HandOverWork, log=EventTopic.ROW)
+async def _hand_over_work(context: CommandContext, command: HandOverWork) -> CommandOutcome:
+    try:
+        return CommandOutcome(good=True, sentence=await context.get(HandOverService).request(command))
+    except UnreadableError as error:
+        return command.build_refusal(error.message)
+
+
+def _require_row_manager(context: CommandContext) -> RowManager:
+    if (rows := context.get(TerminalServices).rows) is None:
+        raise RefusedError("The agents are not known yet; try again in a moment")
+    return rows

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from sot_tui.comm import frames, inbox_pages, names
 from sot_tui.comm.inbox import InboxReadFailed
 from sot_tui.engine.client import InboxMessage, MailSearchPosition, MailSearchResult, SearchMail
-from sot_tui.engine.mail.messages import parse_message
+from sot_tui.engine.mail.mail_service import parse_message
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, TypeVar
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.report import IDLE
-from sot_tui.agents.sessions import handle_links, inferred_sessions
+from sot_tui.agents.sessions import handle_links, inferred_sessions, seen_turns, tmux_panes
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.agents.sessions.session import CachedFileReader, Session
 from sot_tui.base import paths, processes
@@ -26,11 +26,9 @@ from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.requests.plan_requests import PlanApprovalTracker
-from sot_tui.engine.requests.server_requests import ServerRequestTracker
-from sot_tui.engine.requests.subagent_dialogs import SubagentDialogCloser
+from sot_tui.engine.requests.server_requests import ServerRequestTracker, SubagentDialogCloser
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
-from sot_tui.engine.sessions.watched_turns import FocusedPaneTurnTracker
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.turns import SESSION_FILES_SERVICE
@@ -38,10 +36,11 @@ from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.setup import missing_steps
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from sot_tui.agents.adapters.interface import ProposedPlan
     from sot_tui.agents.adapters.server import AgentServer, ServerRequest
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
@@ -59,6 +58,8 @@ FOLLOW_UP_SECS = 0.5
 
 IDLE_SESSIONS_PER_PAUSE = 8
 """While all sessions are idle, each group of this many adds one pause between scans."""
+JUST_ENDED_SECS = 15.0
+"""For a turn that ended longer ago, the current focus does not show whether the user saw it."""
 
 
 class SessionWatcher:
@@ -324,3 +325,38 @@ async def _watch_sessions(core: EngineCore, mark_healthy: Callable[[], None]) ->
 
 
 add_service("sessions", _watch_sessions, writes=False)
+
+
+class FocusedPaneTurnTracker:
+    """Marks just-finished turns as seen if their tmux pane has focus. It queries tmux once per turn."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
+        self._home, self._environ = home, environ
+        self._checked: set[tuple[str, float]] = set()
+        self._has_stored = False
+
+    def mark_focused_turns_seen(self, sessions: list[Session], *, away: bool) -> list[Session]:
+        """Mark the turns that ended in a focused pane as seen, and return their sessions."""
+        unseen = {
+            (session.id, session.finished): session for session in sessions if session.unseen and session.tmux_socket
+        }
+        now = self._home.clock.now()
+        new = [
+            session
+            for key, session in unseen.items()
+            if key not in self._checked and now - session.finished < JUST_ENDED_SECS
+        ]
+        self._checked = set(unseen)
+        sockets = set() if away else {session.tmux_socket for session in new}
+        focused = {(socket, pane) for socket in sockets for pane in tmux_panes.focused_pane_ids(socket, self._environ)}
+        watched = [session for session in new if (session.tmux_socket, session.pane) in focused]
+        # The first write sets the time from which finished turns count as unseen.
+        is_first = (
+            sessions and not self._has_stored and not seen_turns.read_seen_turns(self._home, self._environ).is_stored
+        )
+        self._has_stored = self._has_stored or bool(sessions)
+        with suppress(OSError):  # on failure the turns stay unseen
+            if watched or is_first:
+                seen_turns.mark_last_turns_seen(self._home, self._environ, watched)
+            return watched
+        return []

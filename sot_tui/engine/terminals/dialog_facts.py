@@ -20,7 +20,7 @@ from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.fleet import registry_entry
+from sot_tui.fleet import from_registry
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, RegistryReadStatus
 from sot_tui.session import entry_updates
@@ -89,7 +89,7 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
 async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: StatusUpdate) -> None:
     def apply_status_if_entry_unchanged(stored: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         is_unchanged = (
-            registry_entry.parse_agent(entry.handle, stored) == entry
+            from_registry.parse_agent(entry.handle, stored) == entry
         )  # otherwise a hook has updated the entry since
         return facts.apply_status_to_registry_entry(stored, fact.verb, fact.text, "", now) if is_unchanged else None
 

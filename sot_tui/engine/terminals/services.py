@@ -1,10 +1,16 @@
-"""The engine's services that run this machine's agent terminals (rows) and follow their state."""
+"""The engine's services that run this machine's agent terminals (rows) and follow their state.
+
+They also record which conversation an agent in a container is in, to resume it. Our hooks do not run there.
+"""
 
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import conversations
+from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.commands import EngineUnavailable
@@ -26,6 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
     from sot_tui.engine.waking import WakeService
+
 
 WAKE_THREADS = 4
 """Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
@@ -157,9 +164,8 @@ class TerminalServices:
 
     async def track_container_conversations(self, mark_healthy: Callable[[], None]) -> None:
         await self.loaded.wait()
-        from sot_tui.engine.terminals import container_conversations  # noqa: PLC0415  (as above)
 
-        await container_conversations.record_conversation_switches(self._core, mark_healthy)
+        await record_conversation_switches(self._core, mark_healthy)
 
     def forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:
@@ -184,3 +190,30 @@ add_service(
     writes=False,
     only_if=lambda core: core.fleet.stance is not EngineRole.HOST,
 )
+
+
+async def record_conversation_switches(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    """Until cancelled, save the new conversation id whenever an agent in a container switches conversations.
+
+    `/clear` causes such a switch. The first id seen for an agent may be a guess, so it is not saved.
+    """
+    changed = asyncio.Event()
+    stop_listening = core.subscribe_to_changes(changed.set)
+    last_ids: dict[str, str] = {}
+    try:
+        while True:
+            changed.clear()
+            rows = core.fleet.rows
+            last_ids = {row: conversation for row, conversation in last_ids.items() if row in rows}
+            for session in core.fleet.sessions.values():
+                row = rows.get(session.row)
+                if session.elsewhere and row and row.is_agent and last_ids.setdefault(row.id, session.id) != session.id:
+                    last_ids[row.id], folder = session.id, paths.row_folder(core.environ, row.id)
+                    await core.run_in_thread(
+                        "sessions",
+                        partial(conversations.store_reported_conversation_id, core.home, folder, row.agent, session.id),
+                    )
+            mark_healthy()
+            await changed.wait()
+    finally:
+        stop_listening()

@@ -19,7 +19,7 @@ from textual import work
 
 from sot_tui.base.errors import SotError
 from sot_tui.screens import show
-from sot_tui.screens.changes.threads import run_in_daemon_thread
+from sot_tui.screens.changes.loading import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.work import diff, summary
 from sot_tui.work.review.comments import find_diff_line_for_comment

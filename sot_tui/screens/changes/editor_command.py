@@ -7,13 +7,12 @@ import re
 import shlex
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.changes.threads import run_in_daemon_thread
+from sot_tui.screens.changes.loading import LoadedDiff, run_in_daemon_thread
 from sot_tui.screens.messages.editor import split_editor_command, suspend_dashboard_and_run_program
 from sot_tui.work.review.values import DiffRange
 
 if TYPE_CHECKING:
     from sot_tui.screens.changes.diff_view import DiffView
-    from sot_tui.screens.changes.loading import LoadedDiff
     from sot_tui.screens.window_state import WindowState
 
 _PLACEHOLDER = re.compile(r"\{(file|line|base|folder)\}")

@@ -1,20 +1,28 @@
-"""Formats the lines above the file list and the diff of the changes screen. No I/O."""
+"""What stands above the diff: the task's title and result, the progress of the pass, and the lines about the diff."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from textual.containers import VerticalScroll
 from textual.content import Content
 
 from sot_tui.base.git.status import GitStatus, sum_changed_files_and_lines
 from sot_tui.screens import show
+from sot_tui.screens.list.accepted import is_accepted
+from sot_tui.screens.list.headings import name_projects
+from sot_tui.screens.results.view import TaskResultView
 from sot_tui.work import summary
 from sot_tui.work.review.values import DiffRange
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.changes.loading import LoadedDiff
+    from sot_tui.screens.window_state import WindowState
+
+_WHOLE_ROWS = 2000
 
 
 def format_line_counts(loaded: LoadedDiff, cells: int) -> Content:
@@ -64,3 +72,31 @@ def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: fl
         if loaded.diff.is_since_seen:
             note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
     return [note] * bool(note)
+
+
+class TaskPanel(VerticalScroll, can_focus=False):
+    """Takes a fifth of the window, or all of it on request. `heading` goes above it."""
+
+    def __init__(self, machine: WindowState) -> None:
+        self.heading, self._result = show.SanitizedTextWidget(id="changes-title"), TaskResultView(is_in_review=True)
+        super().__init__(self._result, id="changes-result")
+        self._machine = machine
+        self.is_whole = False
+
+    def toggle_whole(self) -> None:
+        self.is_whole = self.can_focus = not self.is_whole
+        self.set_class(self.is_whole, "whole")
+
+    def show_task(self, line: AgentListEntry | None, progress: str) -> None:
+        """Update it. A task that has left the list keeps its title."""
+        self.display = self.is_whole or bool(line and line.has_result)
+        if line is None:
+            return
+        machine, (width, height) = self._machine, self.app.size
+        project = name_projects(machine.all_agents.entries.values()).get(line.project, "")
+        right = "  " + " · ".join(filter(None, (project, progress)))
+        title = "Accepted: " * is_accepted(machine, line) + show.sanitize(line.label.title or line.caption)
+        title = show.fit_to_width(title, width - 2 - show.cell_width(right))
+        self.heading.set_content(Content.assemble((title, "b"), (right, "$second")))
+        if self.display:
+            self._result.show_result(machine, line, width - 3, _WHOLE_ROWS if self.is_whole else max(2, height // 5))

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
+import threading
+from concurrent.futures import Future
 from dataclasses import replace
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
-from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.work import diff
 from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+T = TypeVar("T")
 
 
 class LoadedDiff(NamedTuple):
@@ -79,3 +86,18 @@ class DiffLoader:
 
 def _parse_diff(review_diff: ReviewDiff) -> dict[str, list[diff.DiffLine]]:
     return {entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in review_diff.files}
+
+
+async def run_in_daemon_thread(function: Callable[..., T], *args: object) -> T:
+    """Run a function in a daemon thread. Unlike `asyncio.to_thread`, this does not delay the dashboard's exit."""
+    future: Future[T] = Future()
+    future.set_running_or_notify_cancel()
+
+    def call_and_resolve_future() -> None:
+        try:
+            future.set_result(function(*args))
+        except Exception as error:  # noqa: BLE001  (re-raised in the awaiting caller)
+            future.set_exception(error)
+
+    threading.Thread(target=call_and_resolve_future, name="sot-diff", daemon=True).start()
+    return await asyncio.wrap_future(future)

@@ -25,16 +25,15 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.changes import editor_command, header
 from sot_tui.screens.changes.comment_actions import CommentActions
-from sot_tui.screens.changes.comments import ReviewComments
+from sot_tui.screens.changes.comments import ReviewComments, move_comments_with_their_lines
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
 from sot_tui.screens.changes.folding import DiffFolding
+from sot_tui.screens.changes.header import TaskPanel
 from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
-from sot_tui.screens.changes.moving_comments import move_comments_with_their_lines
 from sot_tui.screens.changes.navigation import DiffNavigation
 from sot_tui.screens.changes.review_request import request_or_cancel_review
 from sot_tui.screens.changes.status_text import would_merge_only_commit
-from sot_tui.screens.changes.task_panel import TaskPanel
 from sot_tui.screens.list import accepted
 from sot_tui.screens.merging.opening import open_merge_dialog
 from sot_tui.screens.prompts.recipients import can_write_to

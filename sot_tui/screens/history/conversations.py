@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading import logs
@@ -14,7 +16,15 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import Transcript, get_client_if_machine_is_remote
 from sot_tui.screens.history.browser import HistoryBrowser
+from sot_tui.screens.history.finished import FinishedWorkScreen
 from sot_tui.screens.widgets.lines import LineNumberKeys, StyledTextSpan
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.app import App
+
+    from sot_tui.screens.window_state import WindowState
 
 
 class ConversationHistoryScreen(HistoryBrowser):
@@ -95,3 +105,13 @@ class ConversationHistoryScreen(HistoryBrowser):
 def _format_project(hit: ConversationSearchHit) -> str:
     """Return the name of a conversation's folder as the agent list shows it, such as `shop/search` for a worktree."""
     return show.sanitize(os.path.basename(hit.folder).replace("-wt-", "/"))
+
+
+def open_history(
+    app: App[None], terminal: tuple[int, int], go_to: Callable[[str], None], machine: WindowState, *, finished: bool
+) -> None:
+    """Open a machine's past conversations or finished work."""
+    screen = FinishedWorkScreen if finished else ConversationHistoryScreen
+    app.push_screen(
+        screen(machine, terminal, go_to, partial(open_history, app, terminal, go_to, finished=not finished))
+    )

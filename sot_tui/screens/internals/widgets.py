@@ -6,15 +6,18 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from textual._styles_cache import StylesCache
 from textual.events import Paste
+from textual.geometry import Region, Size
 from textual.screen import Screen
 
 from sot_tui.screens.internals.compositor import CroppingCompositor
 
 if TYPE_CHECKING:
-    from textual.geometry import Size
+    from collections.abc import Hashable, Mapping, Sequence
+
     from textual.message_pump import MessagePump
     from textual.widget import Widget
     from textual.widgets import TextArea
+
 
 T = TypeVar("T")
 
@@ -60,3 +63,25 @@ def clear_cached_size(widget: Widget) -> None:
 async def paste_text(area: TextArea, text: str) -> None:
     """Insert text at once, with Textual's own handler for a paste."""
     await area._on_paste(Paste(text))
+
+
+def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: Mapping[int, Hashable]) -> list[int]:
+    """Repaint a widget's changed lines, reusing cached lines that have only moved. Return the reused line numbers.
+
+    `painted` and `changed` each map a line number to a value that determines how the line looks: `painted` as last
+    rendered, and `changed` as it should be now. Reused lines skip `render_line`. The widget must have no top border or
+    padding.
+
+    Textual caches rendered lines by their position, so a scroll would discard them all. This moves them within that
+    cache instead. Textual still clears the cache when a style changes.
+    """
+    cache = widget._styles_cache
+    strips, dirty = cache._cache, cache._dirty_lines
+    may_have_scrolled = len(changed) > 2
+    reusable = {painted[y]: strips[y] for y in changed if may_have_scrolled and y in strips and y not in dirty}
+    width = widget.size.width
+    widget.refresh(*([Region(0, y, width, 1) for y in changed] if len(changed) < len(painted) - 1 else []))
+    reused = {y: strip for y, key in changed.items() if reusable and (strip := reusable.get(key)) is not None}
+    strips.update(reused)
+    dirty.difference_update(reused)
+    return list(reused)

@@ -138,7 +138,7 @@ class OpeningActions:
         self._open_history(finished=True)
 
     def _open_history(self, *, finished: bool) -> None:
-        from sot_tui.screens.history.opening import open_history
+        from sot_tui.screens.history.conversations import open_history
 
         machine = self._machine
         open_history(self._screen.app, self._terminal_size(), self._go_to, machine, finished=finished)

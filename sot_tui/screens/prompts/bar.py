@@ -14,10 +14,9 @@ from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.fleet.planned.conditions import format_condition
-from sot_tui.fleet.values import NO_QUEUE, State
+from sot_tui.fleet.values import NO_QUEUE, PromptQueue, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.recipients import find_recipient_entry, format_recipient_names, is_mail_recipient
 from sot_tui.screens.prompts.sending import start_sending_draft
 
@@ -93,7 +92,7 @@ class PromptBoxWithQueueSummary(Vertical):
             parts = (
                 show.make_sanitized_content(f"{len(queue.prompts)} queued", "b"),
                 show.make_sanitized_content(
-                    wording.explain_why_prompt_queue_is_waiting(queue, self._window_state.now()),
+                    explain_why_prompt_queue_is_waiting(queue, self._window_state.now()),
                     "b" if queue.paused else "",
                 ),
                 show.make_sanitized_content(
@@ -171,3 +170,20 @@ class PromptBoxWithQueueSummary(Vertical):
 
     def _open_prompt_queue_dialog(self) -> None:
         self.app.call_later(self.app.run_action, "screen.act('queue')")
+
+
+def format_queued_prompt_count(queue: PromptQueue, *, narrow: bool) -> str:
+    """Format a queue's length for the agent list, such as "2 queued, paused"."""
+    count = len(queue.prompts)
+    if queue.paused:
+        return f"{count} paused" if narrow else f"{count} queued, paused"
+    return f"{count} queued"
+
+
+def explain_why_prompt_queue_is_waiting(queue: PromptQueue, now: float) -> str:
+    """Return why a queue's next prompt is not being sent, such as "Paused: …"; empty if there is no special reason."""
+    if queue.paused:
+        return f"Paused: {queue.paused}"
+    if queue.prompts and not (queue.due_prompts or queue.waiting):
+        return f"Waiting: {format_condition(queue.prompts[0].when, now)}"
+    return f"Waiting: {queue.waiting}" if queue.waiting else ""

@@ -1,4 +1,4 @@
-"""The text box for writing a prompt. It saves the draft while the user types."""
+"""The text box for writing a prompt, and its question when to send it. It saves the draft while the user types."""
 
 from __future__ import annotations
 
@@ -7,16 +7,20 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
-from textual.widgets import TextArea
+from textual.widgets import Input, TextArea
 
+from sot_tui.base.errors import UsageError
+from sot_tui.fleet.planned.conditions import EXAMPLES, StartCondition, format_condition, parse_condition
 from sot_tui.screens import show
-from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.compose import AUTOSAVE_SECS
 from sot_tui.screens.prompts.recipients import find_destination
-from sot_tui.screens.prompts.when_dialog import SendWhenDialog
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,8 +28,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
-    from sot_tui.fleet.planned.conditions import StartCondition
-    from sot_tui.screens.actions import KeyContext
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.text_box.attaching import Destination
     from sot_tui.screens.window_state import WindowState
@@ -197,3 +199,31 @@ class PromptBox(Vertical):
         elif draft is not None:
             draft.text = text
             await self._window_state.drafts.save(draft)
+
+
+class SendWhenDialog(Dialog[StartCondition | None]):
+    WHERE = KeyContext.SEND_WHEN
+    DEFAULT_CSS = """
+    SendWhenDialog TextField#when { background: $foreground 10%; }
+    SendWhenDialog #when-note { height: auto; margin-bottom: 1; }
+    """
+
+    def __init__(self, window_state: WindowState, current: StartCondition) -> None:
+        super().__init__(window_state)
+        self._current = current
+        self._text = show.sanitize(format_condition(current, window_state.now())) if current.kind else ""
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SanitizedTextWidget(show.make_sanitized_content("When shall the prompt be sent?", "b"))
+            yield TextField(self._text, "now", id="when", compact=True)
+            yield show.SanitizedTextWidget(show.make_sanitized_content(EXAMPLES, "$second"), id="when-note")
+            yield KeyHintLine(KeyContext.SEND_WHEN)
+
+    @on(Input.Submitted)
+    def action_accept(self) -> None:
+        text = self.get_cached_child("when", TextField).value
+        try:
+            self.dismiss(self._current if text == self._text else parse_condition(text, self.window_state.now()))
+        except UsageError as error:
+            self.set_widget_text("when-note", show.make_sanitized_content(error.message, "$error"))

@@ -22,10 +22,9 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
-from sot_tui.screens.prompts import wording
-from sot_tui.screens.prompts.box import PromptBox
+from sot_tui.screens.prompts import bar
+from sot_tui.screens.prompts.box import PromptBox, SendWhenDialog
 from sot_tui.screens.prompts.recipients import find_destination, find_recipient_entry
-from sot_tui.screens.prompts.when_dialog import SendWhenDialog
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -106,7 +105,7 @@ class PromptQueueDialog(Dialog[None]):
         self.set_widget_text(
             "queue-state",
             show.make_sanitized_content(
-                wording.explain_why_prompt_queue_is_waiting(queue, self.window_state.now()) or default_status,
+                bar.explain_why_prompt_queue_is_waiting(queue, self.window_state.now()) or default_status,
                 "b" if queue.paused else "$second",
             ),
         )

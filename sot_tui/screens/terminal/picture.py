@@ -17,7 +17,7 @@ from textual.widget import Widget
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
-from sot_tui.screens.internals.moved_lines import refresh_changed_lines
+from sot_tui.screens.internals.widgets import refresh_changed_lines
 from sot_tui.screens.terminal import cells
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 

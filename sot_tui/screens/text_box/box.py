@@ -7,26 +7,28 @@ import re
 from typing import TYPE_CHECKING
 
 from textual import on, work
+from textual.content import Content
+from textual.geometry import Offset
 from textual.message import Message
 from textual.widgets import TextArea
 
-from sot_tui.engine.client import CompleteWord, Completions
+from sot_tui.engine.client import CompleteWord, Completion, Completions
 from sot_tui.screens import actions, show
 from sot_tui.screens.internals.terminal_driver import get_original_key_press
 from sot_tui.screens.messages import editor
 from sot_tui.screens.text_box import recall
-from sot_tui.screens.text_box.menu import CompletionMenu
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from textual.events import Key
+    from textual.events import Click, Key
     from textual.widget import Widget
 
     from sot_tui.screens.text_box.attaching import Destination
     from sot_tui.screens.window_state import WindowState
 
+_ROWS, _MAX_CELLS, _BORDER = 6, 72, 2
 TYPING_SECS, ISSUE_SECS = 0.04, 0.4
 """The pause in typing after which a word is looked up. An issue costs a request to GitHub."""
 ACCEPT_SECS = 3.0
@@ -36,6 +38,80 @@ _WORD = re.compile(r'(?<!\S)(?:@"[^"]*|@[^\s"]*|#[0-9]{1,9})\Z')
 _COMMAND = re.compile(r"/[\w:-]*")
 _WORD_CHARS = 300
 _OWN_ACTIONS = frozenset({"new_line", "complete", "suggestion_up", "suggestion_down", "paste_image"})
+
+
+class CompletionMenu(show.SanitizedTextWidget):
+    """Shows completions, or why there are none. It never takes the focus."""
+
+    ALLOW_SELECT = False
+    DEFAULT_CSS = """
+    CompletionMenu {
+        position: absolute; overlay: screen; layer: completions; display: none; text-wrap: nowrap;
+        background: $surface; border: round $primary 60%; border-subtitle-color: $second;
+    }
+    """
+
+    def __init__(self, field: TextArea, accept: Callable[[], object]) -> None:
+        super().__init__()
+        self._field, self._accept = field, accept
+        self._completions, self._index, self._top = Completions(), 0, 0
+        self.was_browsed = False
+        """The user has moved the selection."""
+
+    @property
+    def selected(self) -> Completion | None:
+        return self._completions.items[self._index] if self._completions.items else None
+
+    def offer(self, completions: Completions, hint: str = "") -> None:
+        self._completions, self._index, self._top, self.was_browsed = completions, 0, 0, False
+        self.display = bool(completions.items or completions.fault)
+        self.border_subtitle = show.make_sanitized_content(hint if completions.items else "")
+        self.redraw()
+
+    def close(self) -> None:
+        if self._completions != Completions():
+            self.offer(Completions())
+
+    def move(self, step: int) -> None:
+        self._index, self.was_browsed = (self._index + step) % len(self._completions.items), True
+        self.redraw()
+
+    def redraw(self) -> None:
+        """Draw the list below the cursor's line, or above it if it does not fit there."""
+        if self._completions == Completions():
+            return
+        items, field = self._completions.items, self._field
+        line, width = field.cursor_screen_offset.y, min(field.region.width, _MAX_CELLS)
+        below = field.screen.size.height - line - 1
+        count = max(1, min(_ROWS, len(items), max(line, below) - _BORDER))
+        self._top = min(max(self._top, self._index - count + 1), self._index)
+        cells, height = width - _BORDER, count + _BORDER
+        rows = [self._paint(index, cells) for index in range(len(items))[self._top : self._top + count]]
+        fault = show.fit_to_width(f" {show.sanitize(self._completions.fault)}", cells)
+        self.set_content(Content("\n").join(rows) if rows else Content.styled(fault, "$second"))
+        self.styles.width, self.styles.height = width, height
+        if below > min(line, _ROWS + _BORDER):
+            top = line + 1
+        else:
+            covers_no_text = field.region.y >= height and line - field.region.y <= _ROWS
+            top = max(0, (field.region.y if covers_no_text else line) - height)
+        self.absolute_offset = Offset(field.region.x, top)
+        self.refresh(layout=True)
+
+    def _paint(self, index: int, cells: int) -> Content:
+        item, is_selected = self._completions.items[index], index == self._index
+        label = show.sanitize(item.label or item.text)
+        if len(label) > cells - 2:  # a path's end tells the most
+            label = "…" + label[3 - cells :]
+        label = f"{'▌' if is_selected else ' '}{label} "
+        row = Content(show.fit_to_width(f"{label} {show.sanitize(item.detail)}".rstrip(), cells))
+        return row.stylize("b $primary" if is_selected else "", 0, len(label)).stylize("$second", len(label))
+
+    def on_click(self, event: Click) -> None:
+        event.stop()
+        if self._completions.items and (offset := event.get_content_offset(self)) is not None:
+            self._index = self._top + offset.y
+            self._accept()
 
 
 class TextBox(SanitizedTextArea):

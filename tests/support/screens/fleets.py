@@ -67,10 +67,10 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import HANDLERS, CommandContext
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.history import commands as history_commands
+from sot_tui.engine.history import service as history_commands
 from sot_tui.engine.system import machine_setup
+from sot_tui.fleet.from_registry import parse_agent
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
-from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.values import (
     Agent,
     Fleet,

@@ -15,7 +15,7 @@ from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.fleet import registry_entry
+from sot_tui.fleet import from_registry
 from sot_tui.fleet.evidence import AgentStateInputs, Moment, derive_agent_state, derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 from sot_tui.notify import unhooked_needs
@@ -40,7 +40,7 @@ def said(state, words="", *parts):
 
 
 def facts(**fields):
-    return registry_entry.parse_agent("h", fields)
+    return from_registry.parse_agent("h", fields)
 
 
 def idle_since(time):

@@ -9,8 +9,8 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.fleet import overview
 from sot_tui.fleet.explanation import explain_agent_state
+from sot_tui.fleet.from_registry import parse_agent
 from sot_tui.fleet.queries.filters import describe_unknown_filter_field, filter_agent_list
-from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import (
     AttentionItem,

@@ -12,9 +12,9 @@ from sot_tui.engine.rows.row import Row, generate_run_id
 from sot_tui.fleet import as_json, overview
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.explanation import explain_agent_state
+from sot_tui.fleet.from_registry import parse_agent
 from sot_tui.fleet.queries.filters import filter_agent_list
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
-from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import collect_attention_items, compute_dashboard_header_counts, sort_agents
 from sot_tui.fleet.status.display import build_display_status

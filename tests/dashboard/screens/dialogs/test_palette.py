@@ -32,8 +32,7 @@ from sot_tui.screens.list.pane_actions import PaneActions
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.unsent import DraftsScreen
-from sot_tui.screens.prompts.agent_picker import AgentPicker
+from sot_tui.screens.messages.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 from sot_tui.screens.terminal.wall import TerminalGridScreen

@@ -14,7 +14,7 @@ from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
 from sot_tui.base import json_values
 from sot_tui.engine.client import ConversationPage
-from sot_tui.engine.history import log_pages
+from sot_tui.engine.history import service
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens.conversation import rendering, view
 from sot_tui.screens.conversation.document import ConversationDocument
@@ -37,7 +37,7 @@ class Link:
 
     async def run_command(self, command):
         self.requests.append(command)
-        page = self.reply or log_pages.read_conversation_page(replace(command, path=str(self.path)))
+        page = self.reply or service.read_conversation_page(replace(command, path=str(self.path)))
         return json_values.decode_value(ConversationPage, json.loads(json.dumps(json_values.encode_value(page))))
 
     async def do(self, action=lambda _: None):
@@ -81,8 +81,8 @@ async def linked(*arguments, **position):
 @pytest.fixture
 def log(tmp_path, monkeypatch):
     monkeypatch.setattr(logs, "PAGE_BYTES", 2048)
-    monkeypatch.setattr(log_pages, "READ_SECS", 3600)
-    monkeypatch.setattr(log_pages, "SEARCH_SECS", 3600)
+    monkeypatch.setattr(service, "READ_SECS", 3600)
+    monkeypatch.setattr(service, "SEARCH_SECS", 3600)
     monkeypatch.setattr(rendering, "MARKDOWN_CHARS", 0)  # plain text is much quicker to draw
     (tmp_path / "log").write_bytes(prompt("a needle") + turns(300, padding=200) + answer("the end"))
     return tmp_path / "log"

@@ -13,7 +13,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm import registry
 from sot_tui.engine.client import ClearStaleRegistryLock, MarkTurnSeen
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.home import liveness
+from sot_tui.engine.home import heartbeats
 from sot_tui.engine.service import Engine
 from tests.support.forking import preloaded
 from tests.support.screens.real_engine import hold_lock, kill, put_entries
@@ -60,7 +60,7 @@ async def watching(comm_home, *, remote=False):
 
 @pytest.fixture(autouse=True)
 def _quick(monkeypatch):
-    monkeypatch.setattr(liveness, "TICK_SECS", 0.05)
+    monkeypatch.setattr(heartbeats, "TICK_SECS", 0.05)
 
 
 @pytest.mark.parametrize(

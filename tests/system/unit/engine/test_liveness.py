@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.home import liveness
+from sot_tui.engine.home import heartbeats
 from tests.support.fake_system import EPOCH, JumpingClock, MountedDisk
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: CommHome) ->
     """LIV-04: a row's `last_seen` is refreshed once a minute, and its work state is left alone."""
     entry = {"host": "BOX", "last_seen": "2020-01-01T00:00:00Z", "state": "idle", "floor": "user", "x": [1]}
     put(home, {"a-box": entry, "b-box": entry, "c-mac": {**entry, "host": "mac"}})
-    assert liveness.update_agents_last_seen(home, ["a-box", "c-mac", "nobody"], "box") == ""
+    assert heartbeats.update_agents_last_seen(home, ["a-box", "c-mac", "nobody"], "box") == ""
     assert agents(home) == {
         "a-box": {**entry, "last_seen": NOW},
         "b-box": entry,
@@ -53,7 +53,7 @@ def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_say
     put(home, {"a-box": {"host": "box", "last_seen": ""}})
     with open(home.registry_lock_path, "w", encoding="utf-8") as file:
         file.write("no record")
-    said = liveness.update_agents_last_seen(home, ["a-box"], "box")
+    said = heartbeats.update_agents_last_seen(home, ["a-box"], "box")
     assert said.startswith(
         "row liveness stamp failed: the comm registry could not be locked, read or written; once a row's last stamp is "
         "ten minutes old, sends to it fail as no live session (handles: a-box). ERROR: "
@@ -64,21 +64,21 @@ def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_say
 def test_stamp_when_the_registry_cannot_be_read_then_it_is_left_and_warned(home: CommHome) -> None:
     with open(home.registry_path, "wb") as file:
         file.write(b"{")
-    assert liveness.UPDATE_FAILED_WARNING in liveness.update_agents_last_seen(home, ["a-box"], "box")
+    assert heartbeats.UPDATE_FAILED_WARNING in heartbeats.update_agents_last_seen(home, ["a-box"], "box")
     with open(home.registry_path, "rb") as file:
         assert file.read() == b"{"
 
 
 def test_stamp_when_no_row_runs_then_takes_no_lock(home: CommHome) -> None:
     before = os.stat(home.path).st_mtime_ns
-    assert liveness.update_agents_last_seen(home, [], "box") == ""
+    assert heartbeats.update_agents_last_seen(home, [], "box") == ""
     assert os.stat(home.path).st_mtime_ns == before
 
 
 def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
     """A stamp is due after 60 s, or as soon as the set of handles changes."""
     clock = JumpingClock()
-    passes = liveness.HeartbeatSchedule(clock)
+    passes = heartbeats.HeartbeatSchedule(clock)
     assert not passes.is_due(())
     assert passes.is_due(("a",))
     passes.record_heartbeat_round(("a",))
@@ -97,7 +97,7 @@ def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
 def test_pass_when_the_wall_clock_alone_has_moved_then_is_due_at_once(step: float) -> None:
     """After a night's sleep each row was stale, and refused its mail, until the rest of the old minute had gone by."""
     clock = JumpingClock()
-    passes = liveness.HeartbeatSchedule(clock)
+    passes = heartbeats.HeartbeatSchedule(clock)
     passes.record_heartbeat_round(("a",))
     clock.wall += step
     assert passes.is_due(("a",))
@@ -106,7 +106,7 @@ def test_pass_when_the_wall_clock_alone_has_moved_then_is_due_at_once(step: floa
 
 
 def test_pass_when_an_agent_is_registered_after_its_first_heartbeat_then_is_due_again() -> None:
-    passes = liveness.HeartbeatSchedule(JumpingClock())
+    passes = heartbeats.HeartbeatSchedule(JumpingClock())
     passes.record_heartbeat_round(("a",), unregistered=frozenset({"a"}))
     assert not passes.is_due(("a",), unregistered=frozenset({"a"}))
     assert passes.is_due(("a",))
