@@ -7,12 +7,10 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.text import short_hash
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import RowSnapshot
 
 PLUGIN, SERVER = "plugin", "server"
@@ -41,11 +39,6 @@ def make_conversation_key(session: Session) -> str:
 
 def is_conversation_key(key: str) -> bool:
     return key.startswith(_SESSION)
-
-
-def make_need_id(agent: AgentView | None, reason: str, since: float | None) -> str:
-    """Return the id that `sot-tui needs` prints for a need that is no request. `agent` is None for the registry."""
-    return short_hash(ascii((agent.wire_key, reason, since) if agent else ("", reason, None)))[:8]
 
 
 def make_queue_key(row: RowSnapshot | None, session: Session | None) -> str:

@@ -13,7 +13,7 @@ from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
-from sot_tui.fleet import agent_keys, explanation, labels
+from sot_tui.fleet import explanation, labels
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check_in_full
 from sot_tui.fleet.roster import get_roster
@@ -66,7 +66,8 @@ def list_items_needing_user(
         requests = _merge_dialog_into_matching_request(list(agent.all_requests), dialog) if agent else []
         if not requests and not (agent and agent.status(now).source == MAIL):
             summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
-            need_id = agent_keys.make_need_id(agent, need.why.name, need.since)
+            facts = (agent.wire_key, need.why.name, need.since) if agent else ("", need.why.name, None)
+            need_id = make_attention_item_id(*facts)
             check = get_current_check(agent, now) if agent else None
             lines = (summary, describe_check_in_full(check)) if check and check.needs_a_look else (summary,)
             plain = PendingAgentRequest(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, lines, ())
