@@ -28,8 +28,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
+from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.sessions.session import Session
-from sot_tui.agents.transcripts.summaries import claude_log, follower
+from sot_tui.agents.transcripts.summaries import follower
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import frames, inbox, registry, registry_lock
@@ -135,9 +136,9 @@ def _build_session(folder: Path, name: str, turn: SampleTurn) -> Session:
         transcript.add_tool_call("Bash", command=turn.text)
     report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.state, IDLE), "", FILE, NOW - 95)
     session = Session("claude", name, f"/src/{name}", report=report, place=turn.place)
-    return follower.summarise_records(transcript.path.read_bytes(), claude_log.FORMAT).fill_session_from_summary(
-        session, 0
-    )
+    return follower.summarise_records(
+        transcript.path.read_bytes(), claude_transcripts.FORMAT
+    ).fill_session_from_summary(session, 0)
 
 
 def _build_scene(folder: Path) -> Scene:

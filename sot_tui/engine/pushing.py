@@ -33,7 +33,7 @@ from sot_tui.notify import (
     delivery,
     engine_pushes,
     event as events,
-    quiet_queue,
+    quiet,
     running_senders,
     sender,
     server,
@@ -104,7 +104,7 @@ class PushService:
         self._tick_s, self._wedged_s = TICK_SECS if tick_s is None else tick_s, wedged_s
         self.host, self._base = settings.short_host_name(home), settings.notify_state_dir(environ)
         self._path = settings.get_notify_socket_path(environ)
-        self._gate = quiet_queue.open_held_push_queue(home, environ, self._base)
+        self._gate = quiet.open_held_push_queue(home, environ, self._base)
         self.sender = sender.PushSender.with_shared_rate_limit(home, self._base, target, self.host)
         self.budget = PushRateLimiter(home, self._base, self.sender)
         self._send = partial(self._gate.send_or_hold_push, self._send_notification)
@@ -266,7 +266,7 @@ class PushService:
                 if warning:
                     self._log_push(warning, False)
             if self._home.clock.monotonic() >= self._release_at:
-                self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
+                self._release_at = self._home.clock.monotonic() + quiet.RELEASE_SECS
                 await self._send_push_shielded_from_cancel(self._send_quiet_hours_digest)
             pause, now = await self._push_thread.run(self.sender.current_rate_limit_pause), self._home.clock.now()
             if pause.refusals and pause.until != self._paused_until:

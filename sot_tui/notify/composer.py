@@ -16,9 +16,14 @@ import subprocess
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.notify import event as events, generated_text, socket_lines as frames, text
-from sot_tui.notify.labels import SessionLabelStoreError, SessionLabelUpdatePlan
-from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_HELPER, GeneratedPushText
+from sot_tui.notify import event as events, socket_lines as frames, text
+from sot_tui.notify.decide import BAD_CONFIGURATION, NO_HELPER, GeneratedPushText
+from sot_tui.notify.labels import (
+    SessionLabelStoreError,
+    SessionLabelUpdatePlan,
+    is_valid_push_body,
+    is_valid_session_label,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -136,9 +141,7 @@ def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh
     body, new_label = fields["body"], fields.get("label", "")
     if not isinstance(body, str) or not isinstance(new_label, str):
         return GeneratedPushSummary(error=INVALID_PROTOCOL)
-    if not generated_text.is_valid_push_body(body) or (
-        "label" in fields and not generated_text.is_valid_session_label(new_label)
-    ):
+    if not is_valid_push_body(body) or ("label" in fields and not is_valid_session_label(new_label)):
         return GeneratedPushSummary(error=INVALID_RESULT)
     return GeneratedPushSummary(body, new_label)
 

@@ -1,4 +1,4 @@
-"""Decides whether an event is pushed, and how urgently.
+"""Decides whether a hook's event is pushed, how urgently, and in which words. The engine's are in `engine_pushes`.
 
 The first matching rule wins. The rules look at the kind of event, so a session's text never changes the urgency.
 `ignored` events are never pushed. Neither are events from sub-agents, or turns after which the agent continues towards
@@ -7,8 +7,10 @@ an active goal, so the user gets one push per finished turn.
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import event as events
+from sot_tui.notify import event as events, text
 
 if TYPE_CHECKING:
     from sot_tui.notify.event import NotifyEvent
@@ -23,6 +25,11 @@ INFO = "info"
 """Urgency: information only. Never used for hook events."""
 WARNING = "warning"
 """Urgency: a tap on a push button did not work."""
+NO_COMPOSER = "composer unavailable"
+NO_HELPER = "helper unavailable"
+BAD_CONFIGURATION = "invalid configuration"
+DEFAULT_BODY = "turn complete"
+"""The body used when the assistant's last message has no displayable text."""
 
 
 class PushDecision(NamedTuple):
@@ -73,3 +80,43 @@ def _describe_input_request(notification_type: str) -> str:
 
 def _make_no_push_decision(reason: str) -> PushDecision:
     return PushDecision(SILENT, "", reason)
+
+
+class GeneratedPushText(NamedTuple):
+    """The session label and generated body for a push, with any error from producing them."""
+
+    label: str = ""
+    """The session's label; empty for none."""
+    body: str = ""
+    """Empty if no body was generated."""
+    error: str = ""
+    """Why no body was generated, as a fixed message."""
+    labels_failed: bool = False
+    """Whether the label store could not be read or written."""
+
+
+def build_push_for_hook_event(
+    event: events.NotifyEvent, urgency: str, workspace: str, host: str, label: str = "", composed: str = ""
+) -> PushNotification:
+    """Build the push notification for a hook event. `label` names the session; `composed` is a generated summary."""
+    location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
+    return PushNotification(
+        f"{label or get_project_name_from_cwd(event.cwd)} · {location}", _build_push_body(event, composed), urgency
+    )
+
+
+def get_project_name_from_cwd(cwd: str) -> str:
+    """Return the name of a session's working directory."""
+    bare = cwd.rstrip("/")
+    if not bare:
+        return "/" if cwd else "."
+    return os.path.basename(bare)
+
+
+def _build_push_body(event: events.NotifyEvent, composed: str) -> str:
+    if event.kind == events.INPUT:
+        default = "needs permission" if event.notification_type == events.PERMISSION else "needs input"
+        return event.message or default
+    if composed:
+        return text.truncate_end(composed, text.COMPOSED_BYTES)
+    return text.truncate_start(text.strip_markdown(event.assistant), text.MESSAGE_BYTES) or DEFAULT_BODY

@@ -9,9 +9,9 @@ are logged too.
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import decide, decision_log, event as events, push_wording
+from sot_tui.notify import decide, decision_log, event as events
+from sot_tui.notify.decide import BAD_CONFIGURATION, NO_COMPOSER, GeneratedPushText
 from sot_tui.notify.decision_log import DRY_RUN_REASON, DecisionLogEntry, PushSendResult
-from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_COMPOSER, GeneratedPushText
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -98,7 +98,7 @@ def push_and_log_event(channel: PushDeliveryContext, frame: NotifyRequestFrame) 
         _log_push_decision(channel, event, DecisionLogEntry(decision.outcome, decision.reason, dry_run=is_dry))
         return True
     push_text = _generate_push_text(channel, event, is_dry=is_dry)
-    notice = push_wording.build_push_for_hook_event(
+    notice = decide.build_push_for_hook_event(
         event, decision.urgency, frame.workspace, channel.host, push_text.label, push_text.body
     )
     if channel.send is None or is_dry:

@@ -10,17 +10,8 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import (
-    decision_log,
-    decision_outcome,
-    quiet,
-    quiet_queue as held,
-    rate_limit,
-    running_senders as serving,
-    server,
-    settings,
-)
-from sot_tui.notify.decision_outcome import PushOutcome
+from sot_tui.notify import decision_feed, decision_log, quiet, rate_limit, running_senders as serving, server, settings
+from sot_tui.notify.decision_feed import PushOutcome
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -88,7 +79,7 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
         server.read_socket_owner(home, path),
         quiet.format_quiet_hours(hours) if hours else "",
         hours is not None and quiet.is_quiet_time(hours, quiet.to_minutes_since_local_midnight(home.clock.now())),
-        held.HeldPushQueue(home, state_dir, hours).count_held_pushes(),
+        quiet.HeldPushQueue(home, state_dir, hours).count_held_pushes(),
         _read_last_push_result(home, f"{state_dir}/{decision_log.FILE_NAME}"),
         serving.list_running_push_senders(home, environ),
         tuple(settings.find_push_config_warnings(home, environ)),
@@ -108,7 +99,7 @@ def _read_last_push_result(home: CommHome, path: str) -> LastPushResult | None:
     finally:
         home.disk.close(descriptor)
     for line in reversed(data.split(b"\n")):
-        decision = decision_outcome.parse_push_decision(line)
+        decision = decision_feed.parse_push_decision(line)
         if decision is not None and decision.outcome in _PUSH_OUTCOMES and decision.timestamp:
             return LastPushResult(decision.timestamp, decision.outcome.value, decision.reason)
     return None

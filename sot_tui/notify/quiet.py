@@ -1,20 +1,29 @@
-"""Quiet hours: which pushes are held back, and the digest that summarises them afterwards.
+"""Quiet hours: which pushes are held back, their queue, and the digest that summarises them afterwards.
 
 Held pushes are sent as one digest when the hours end, because a pause in delivery must be temporary and visible to the
-user (NFA-01). The settings can let pushes about blocked agents through. The functions are pure: the caller supplies the
-time and stores the held pushes.
+user (NFA-01). The settings can let pushes about blocked agents through.
+
+The queue is a file, so it survives restarts. Hooks, `notifyd` and the engine all append to it. The first process to
+find that quiet hours are over sends the digest under a lock, and clears the queue only once the server has accepted it.
+A push that cannot be queued is sent at once rather than lost.
 """
 
 from __future__ import annotations
 
+import json
+import os
+
+from sot_tui.base import config, jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import text
+from sot_tui.notify import decision_log, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
+from sot_tui.notify.decision_log import PushSendResult
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.base.config import Config
+    from sot_tui.comm.home import CommHome
 
 DIGEST_LINES = 12
 """A digest lists this many of the newest pushes, and only counts the rest."""
@@ -22,6 +31,18 @@ LINE_BYTES = 120
 """The size limit of each digest line, which keeps a digest well under ntfy's 4096 bytes."""
 
 _URGENCY_ORDER = (BLOCKED, DONE, INFO)
+FILE_NAME = "held-pushes.jsonl"
+"""The queue's file name in the state folder. It has one JSON object per line."""
+FILE_BYTES = 1 << 22
+"""Once the queue is this large, further pushes are sent. A large fleet uses about 1% of it in a night."""
+WAIT_SECS = 2.0
+"""How long to wait for the queue's lock while another process sends the digest."""
+RELEASE_SECS = 15.0
+"""How often the notify server checks whether quiet hours are over."""
+
+_WAIT_POLL_SECS = 0.05
+_LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
+"""flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 
 
 class QuietHours(NamedTuple):
@@ -77,3 +98,160 @@ def build_digest_of_held_pushes(held: Sequence[PushNotification], host: str, rea
     urgency = next((level for level in _URGENCY_ORDER if any(push.urgency == level for push in held)), INFO)
     count = "1 notification" if len(held) == 1 else f"{len(held)} notifications"
     return PushNotification(f"{count} held back {reason or 'in quiet hours'} · {host}", "\n".join(lines), urgency)
+
+
+class DigestSendResult(NamedTuple):
+    """The result of sending a digest of held pushes."""
+
+    push_count: int
+    """How many pushes the digest covers."""
+    notice: PushNotification
+    delivered: bool
+
+
+class HeldPushQueue:
+    """Holds pushes back during quiet hours and later sends them as a digest. Thread-safe."""
+
+    def __init__(self, home: CommHome, state_dir: str, hours: QuietHours | None, name: str = FILE_NAME) -> None:
+        self._home, self._state_dir, self._hours = home, state_dir, hours
+        self.path = f"{state_dir}/{name}"
+
+    def get_quiet_hours(self) -> QuietHours | None:
+        return self._hours
+
+    def is_in_quiet_hours(self) -> bool:
+        return is_quiet_time(self.get_quiet_hours(), to_minutes_since_local_midnight(self._home.clock.now()))
+
+    def send_or_hold_push(
+        self, post: Callable[[PushNotification], PushSendResult], notice: PushNotification
+    ) -> PushSendResult:
+        """Send a push through `post`, or queue it for the digest during quiet hours."""
+        is_held = self.should_hold(notice.urgency) and self.queue_for_digest(notice)
+        return PushSendResult(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
+
+    def should_hold(self, urgency: str) -> bool:
+        """Return whether pushes of this urgency are being held back now."""
+        return should_hold_for_quiet_hours(
+            self.get_quiet_hours(), urgency, to_minutes_since_local_midnight(self._home.clock.now())
+        )
+
+    def queue_for_digest(self, notice: PushNotification) -> bool:
+        """Queue a push for the digest. Return whether that succeeded."""
+        line = json.dumps(notice._asdict(), ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
+        try:
+            paths.make_folder(self._home.disk, self._state_dir)
+            lock = self._acquire_lock(WAIT_SECS)
+            if lock is None:
+                return False
+            try:
+                return self._append_line_to_queue_file(line)
+            finally:
+                self._home.disk.close(lock)
+        except OSError:
+            return False
+
+    def count_held_pushes(self) -> int | None:
+        """Return the number of held pushes, or None if the queue cannot be read."""
+        try:
+            return len(self._read_held_pushes())
+        except OSError:
+            return None
+
+    def send_digest(
+        self, host: str, send: Callable[[PushNotification], PushSendResult], about: str = ""
+    ) -> DigestSendResult | None:
+        """Send the held pushes as one digest if quiet hours are over. Return None if nothing is due.
+
+        Raises OSError if the queue cannot be read, rather than treating it as empty.
+        """
+        if not self._home.disk.exists(self.path) or self.is_in_quiet_hours():
+            return None
+        lock = self._acquire_lock(0.0)
+        if lock is None:
+            return None  # another process is sending the digest
+        try:
+            notices = self._read_held_pushes()
+            if not notices:
+                return None
+            digest = build_digest_of_held_pushes(notices, host, about and "by the server's limit")
+            if (sent := send(digest)).delivered:
+                self._home.disk.unlink(self.path)
+            from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks never send a digest)
+
+            decision_log.log_engine_push_result(
+                self._home, self._state_dir, about or engine_pushes.DIGEST, digest, sent
+            )
+            return DigestSendResult(len(notices), digest, sent.delivered)
+        finally:
+            self._home.disk.close(lock)
+
+    def _acquire_lock(self, wait_secs: float) -> int | None:
+        """Lock the queue and return the lock's descriptor, or None if the lock is not acquired within `wait_secs`."""
+        disk, clock = self._home.disk, self._home.clock
+        descriptor = disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
+        deadline = clock.monotonic() + wait_secs
+        try:
+            while True:
+                try:
+                    disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
+                except BlockingIOError:
+                    if clock.monotonic() >= deadline:
+                        disk.close(descriptor)
+                        return None
+                    clock.sleep(_WAIT_POLL_SECS)
+                else:
+                    return descriptor
+        except OSError:
+            disk.close(descriptor)
+            raise
+
+    def _append_line_to_queue_file(self, line: bytes) -> bool:
+        disk = self._home.disk
+        descriptor = disk.open(self.path, os.O_RDWR | os.O_APPEND | os.O_CREAT)
+        try:
+            size = disk.size(descriptor)
+            if size + len(line) >= FILE_BYTES:
+                return False
+            lacks_newline = size and disk.read_at(descriptor, 1, size - 1) != b"\n"
+            disk.write(descriptor, (b"\n" if lacks_newline else b"") + line + b"\n")
+            disk.flush(descriptor)
+        finally:
+            disk.close(descriptor)
+        return True
+
+    def _read_held_pushes(self) -> list[PushNotification]:
+        try:
+            data = self._home.disk.read_with_size_limit(self.path, FILE_BYTES)
+        except FileNotFoundError:
+            return []
+        return [notice for line in data.split(b"\n") if (notice := _parse_held_push(line)) is not None]
+
+
+class _SettingsReloadingPushQueue(HeldPushQueue):
+    """The queue of pushes held during quiet hours. It rereads the hours on each use, so changes apply at once."""
+
+    def __init__(self, home: CommHome, environ: Mapping[str, str], state_dir: str) -> None:
+        super().__init__(home, state_dir, None)
+        self._environ = environ
+
+    def get_quiet_hours(self) -> QuietHours | None:
+        settings = config.load_config(self._environ, self._home.disk)
+        # Keep the last known hours if the settings file is unreadable or half written.
+        if not settings.unreadable:
+            self._hours = read_quiet_hours(settings)
+        return self._hours
+
+
+def open_held_push_queue(home: CommHome, environ: Mapping[str, str], state_dir: str) -> HeldPushQueue:
+    """Return the queue of held pushes, following the quiet hours in the user's current settings."""
+    return _SettingsReloadingPushQueue(home, environ, state_dir)
+
+
+def _parse_held_push(line: bytes) -> PushNotification | None:
+    """Parse a line of the queue. Return None if it is invalid, such as one left unfinished by a crash."""
+    try:
+        fields = jsonline.decode_object(line)
+    except jsonline.StrictJsonError:
+        return None
+    values = [fields.get(name) for name in PushNotification._fields]
+    return PushNotification(*map(str, values)) if all(isinstance(value, str) for value in values) else None

@@ -1,8 +1,11 @@
-"""Sends pushes to an ntfy topic over HTTP, with limits on attempts and time.
+"""Sends pushes to an ntfy topic over HTTP, directly or through a proxy, with limits on attempts and time.
 
 Retries are limited (NFA-08): a transport error or 5xx response is retried once, and any other refusal fails at once.
 Redirects are not followed, so the token goes to no other server. Failures are reported as fixed messages, because an
 error's own text may contain the secret address.
+
+Among the proxy variables, lower-case names win, as in curl. Localhost is never proxied. A proxy's URL may contain a
+password, so it is never shown.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ import os
 import ssl
 from base64 import b64encode
 from contextlib import suppress
+from ipaddress import ip_address, ip_network
 from threading import Lock, Thread
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit
@@ -19,10 +23,11 @@ from urllib.parse import SplitResult, unquote, urlsplit
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE, WARNING
 from sot_tui.notify.decision_log import NOT_AUTHORISED, PushSendResult
-from sot_tui.notify.proxies import find_proxy_for_url
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.base.clock import Clock
     from sot_tui.comm.home import CommHome
     from sot_tui.notify.decide import PushNotification
@@ -255,3 +260,25 @@ def _build_ntfy_headers(notice: PushNotification, host: str) -> list[tuple[str, 
 def _encode_basic_auth_header(url: SplitResult) -> str:
     pair = f"{unquote(url.username or '')}:{unquote(url.password or '')}"
     return f"Basic {b64encode(pair.encode()).decode()}"
+
+
+def find_proxy_for_url(url: SplitResult, environ: Mapping[str, str]) -> SplitResult | None:
+    """Return the proxy for an address, or None to connect directly; raises ValueError for a malformed one."""
+    for_scheme, general, exempt = (
+        (environ.get(name) or environ.get(name.upper(), "")).strip()
+        for name in (f"{url.scheme}_proxy", "all_proxy", "no_proxy")
+    )
+    configured = for_scheme or general
+    patterns = ("localhost", "127.0.0.0/8", "::1", *exempt.lower().replace(",", " ").split())
+    if not configured or any(_is_excluded_by_no_proxy(url, pattern) for pattern in patterns):
+        return None
+    proxy = urlsplit(configured if "://" in configured else f"http://{configured}")
+    return proxy if proxy.scheme == "http" and proxy.hostname else None
+
+
+def _is_excluded_by_no_proxy(url: SplitResult, pattern: str) -> bool:
+    host = url.hostname or ""
+    with suppress(ValueError):
+        return ip_address(host) in ip_network(pattern.strip("[]"), strict=False)
+    domain = pattern.removesuffix(f":{url.port or (443 if url.scheme == 'https' else 80)}").lstrip("*.")
+    return pattern == "*" or f".{host}".endswith(f".{domain}")

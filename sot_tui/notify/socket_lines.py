@@ -1,15 +1,20 @@
-"""Encodes and decodes the requests and acknowledgements on the notify socket.
+"""The requests and acknowledgements on the notify socket, and the hook's one attempt to hand over an event.
 
 Each request is a single JSON object in UTF-8, ended by a newline (NFR-01). Its keys must be known, in the right case,
 unique and consistent (NFR-09). Every error has the same fixed message, which never includes the input. A request is
 encoded only if decoding it gives back the same request.
+
+Connecting, sending and reading the reply must fit in 250 ms together, or less if the caller's deadline is sooner
+(NAK-07). The daemon has taken over only if it answers `accepted` or `duplicate` (NAK-08). Otherwise the caller delivers
+the event itself, exactly once (NAK-09). There are no retries.
 """
 
 from __future__ import annotations
 
 import json
+import socket
 
-from sot_tui.base import jsonline
+from sot_tui.base import jsonline, peers
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events
@@ -17,6 +22,8 @@ from sot_tui.notify.event import NotifyEvent
 
 if TYPE_CHECKING:
     from typing import Any
+
+    from sot_tui.base.clock import Clock
 
 LINE_BYTES = 65536
 """The maximum size of a request, including its newline (NFR-02)."""
@@ -30,6 +37,8 @@ _STATUSES = (ACCEPTED, DUPLICATE, REJECTED)
 _EVENT_KEYS = frozenset(NotifyEvent._fields)
 _KEYS = frozenset({"event", "workspace"})
 _DRY_RUN = "dry_run"
+BUDGET_SECS = 0.25
+"""The total time for connecting, sending and reading the reply (NAK-07)."""
 
 
 class InvalidNotifyRequest(RefusedError):
@@ -119,3 +128,46 @@ def _validate_frame(frame: NotifyRequestFrame) -> NotifyRequestFrame:
 def _encode_json_line(fields: dict[str, object]) -> bytes:
     # Escape only control characters, so that the longest valid request stays under the line limit.
     return json.dumps(fields, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
+
+
+def submit_to_notify_daemon(
+    frame: NotifyRequestFrame, path: str, clock: Clock, budget: float = BUDGET_SECS, deadline: float | None = None
+) -> bool:
+    """Send an event to the notify daemon at `path`, and return whether it took responsibility for delivery.
+
+    Gives up after `budget` seconds or at `deadline` (a monotonic clock time), whichever comes first.
+    """
+    end = clock.monotonic() + budget
+    if deadline is not None:
+        end = min(end, deadline)
+    try:
+        line = encode_request_frame(frame)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as peer:
+            _set_remaining_timeout(peer, end, clock)
+            peer.connect(path)
+            peers.require_peer_is_same_user(peer)
+            _set_remaining_timeout(peer, end, clock)
+            peer.sendall(line)
+            return decode_ack(_read_ack_line(peer, end, clock)) in {ACCEPTED, DUPLICATE}
+    except (OSError, InvalidNotifyRequest, InvalidAck):
+        return False
+
+
+def _read_ack_line(peer: socket.socket, end: float, clock: Clock) -> bytes:
+    """Read the acknowledgement line. An unterminated or oversized reply is returned as received."""
+    data = b""
+    while b"\n" not in data and len(data) <= ACK_BYTES:
+        _set_remaining_timeout(peer, end, clock)
+        chunk = peer.recv(ACK_BYTES + 1)
+        if not chunk:
+            return data
+        data += chunk
+    return data[: data.find(b"\n") + 1] or data
+
+
+def _set_remaining_timeout(peer: socket.socket, end: float, clock: Clock) -> None:
+    """Set the socket's timeout to the time left until `end`. Raises TimeoutError if there is none."""
+    remaining = end - clock.monotonic()
+    if remaining <= 0:
+        raise TimeoutError
+    peer.settimeout(remaining)

@@ -130,7 +130,7 @@ def _parse_input_and_send_push(
     if _detect_and_log_background_work(home, options, payload, event):
         return
     if not options.dry_run:
-        from sot_tui.notify.client import submit_to_notify_daemon  # noqa: PLC0415  (a dry run does not contact the daemon)
+        from sot_tui.notify.socket_lines import submit_to_notify_daemon  # noqa: PLC0415  (a dry run does not contact the daemon)
 
         if submit_to_notify_daemon(frame, settings.get_notify_socket_path(os.environ), home.clock):
             return
@@ -186,11 +186,11 @@ def _send_push_without_daemon(
     if target is None:
         push_and_log_event(PushDeliveryContext(home, base, host, None, write_stdout, print_stderr), frame)
         return
-    from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a dry run ignores quiet hours)
+    from sot_tui.notify import quiet  # noqa: PLC0415  (a dry run ignores quiet hours)
     from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
     send = PushSender.with_shared_rate_limit(home, base, target, host).send
-    gate = quiet_queue.open_held_push_queue(home, os.environ, base)
+    gate = quiet.open_held_push_queue(home, os.environ, base)
     push_and_log_event(
         PushDeliveryContext(
             home, base, host, lambda notice: gate.send_or_hold_push(send, notice), write_stdout, print_stderr

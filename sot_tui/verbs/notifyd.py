@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from sot_tui.notify.decide import PushNotification
     from sot_tui.notify.decision_log import PushSendResult
-    from sot_tui.notify.quiet_queue import HeldPushQueue
+    from sot_tui.notify.quiet import HeldPushQueue
     from sot_tui.notify.settings import PushTarget
 
 USAGE = """\
@@ -70,13 +70,13 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
     import signal  # noqa: PLC0415  (only needed once the server runs)
     from threading import Event as Flag, Thread  # noqa: PLC0415
 
-    from sot_tui.notify import delivery, quiet_queue, running_senders as records, server  # noqa: PLC0415
+    from sot_tui.notify import delivery, quiet, running_senders as records, server  # noqa: PLC0415
     from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
     preload.import_reachable_modules(__name__)
     host = settings.short_host_name(home)
     send = None if target is None else PushSender.with_shared_rate_limit(home, base, target, host).send
-    gate = quiet_queue.open_held_push_queue(home, os.environ, base)
+    gate = quiet.open_held_push_queue(home, os.environ, base)
     served = delivery.create_push_delivery_setup(
         home,
         os.environ,
@@ -113,11 +113,11 @@ def _send_quiet_hours_digests(
     gate: HeldPushQueue, host: str, send: Callable[[PushNotification], PushSendResult], stopped: Event
 ) -> None:
     """Send a digest of held notifications whenever quiet hours end, until `stopped` is set."""
-    from sot_tui.notify import engine_pushes, quiet_queue  # noqa: PLC0415  (as above)
+    from sot_tui.notify import engine_pushes, quiet  # noqa: PLC0415  (as above)
 
     pause, failures = 0.0, 0
     while not stopped.wait(pause):
-        pause = quiet_queue.RELEASE_SECS
+        pause = quiet.RELEASE_SECS
         try:
             released = gate.send_digest(host, send)
         except OSError:

@@ -12,7 +12,7 @@ from itertools import combinations
 from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.git.status import PredictedConflict
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import changes, tree_merge
+from sot_tui.work import changes, tree_edits
 from sot_tui.work.conflicts import mechanical
 from sot_tui.work.timed_process import GitReader
 
@@ -135,7 +135,7 @@ def _keep_conflicts_between_checkouts(
 
 def _list_conflicts(reader: GitReader, base: str, ours: str, theirs: str) -> tuple[str, ...]:
     """List the files that would need the agent. A merge settles changelogs and lock files by itself."""
-    tree, conflicts, _ = tree_merge.merge_trees(reader, base, ours, theirs)
+    tree, conflicts, _ = tree_edits.merge_trees(reader, base, ours, theirs)
     return mechanical.resolve(reader, (base, ours, theirs), mechanical.MergedTree(tree, conflicts), ()).conflicts
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.agents.reviewers import rank_reviewers
 from sot_tui.base.errors import RefusedError
-from sot_tui.work.review import findings, reviewer_run
+from sot_tui.work.review import reviewer_run
 from sot_tui.work.review.store import ReviewStore, reviews_folder
 from sot_tui.work.review.values import ReviewComment
 from tests.changes.repos import CODE, commit, files_below, review_folder
@@ -16,7 +16,7 @@ from tests.changes.scripted_reviewer import finding
 
 
 def convert(*items, files=()):
-    return findings.convert_answer({"summary": "", "findings": list(items)}, "Codex", files, "/s/snapshot")
+    return reviewer_run.convert_answer({"summary": "", "findings": list(items)}, "Codex", files, "/s/snapshot")
 
 
 def review(repo, reviewer):
@@ -42,7 +42,7 @@ def review(repo, reviewer):
 )
 def test_answer_when_it_does_not_fit_the_schema_then_it_is_a_failure(answer):
     with pytest.raises(RefusedError, match="not a list of findings"):
-        findings.convert_answer(answer, "Codex", (), "/s")
+        reviewer_run.convert_answer(answer, "Codex", (), "/s")
 
 
 def test_finding_when_its_place_is_unknown_then_it_is_kept_without_a_quote(repo):

@@ -24,7 +24,7 @@ LONG_TIMEOUT_COMMAND = (
     sys.executable,
     "-c",
     (
-        "from sot_tui import cli; from sot_tui.notify import client; "
+        "from sot_tui import cli; from sot_tui.notify import socket_lines as client; "
         f"client.submit_to_notify_daemon.__defaults__ = ({DEADLINE_SECS}, None); cli.main()"
     ),
 )

@@ -21,9 +21,8 @@ from sot_tui.notify.composer import (
     parse_summary_response,
     read_summary_command_config,
 )
-from sot_tui.notify.generated_text import is_valid_push_body, is_valid_session_label
-from sot_tui.notify.labels import SessionLabelStore
-from sot_tui.notify.push_wording import GeneratedPushText
+from sot_tui.notify.decide import GeneratedPushText
+from sot_tui.notify.labels import SessionLabelStore, is_valid_push_body, is_valid_session_label
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, write_summary_program
 
 if TYPE_CHECKING:

@@ -6,8 +6,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify.decide import PushNotification, can_deduplicate_event, decide_push
-from sot_tui.notify.push_wording import build_push_for_hook_event, get_project_name_from_cwd
+from sot_tui.notify.decide import (
+    PushNotification,
+    build_push_for_hook_event,
+    can_deduplicate_event,
+    decide_push,
+    get_project_name_from_cwd,
+)
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
 
 if TYPE_CHECKING:

@@ -23,15 +23,7 @@ from sot_tui.engine.notifications import NotificationServices
 from sot_tui.engine.pushing import PushService
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState
-from sot_tui.notify import (
-    decision_log,
-    decision_outcome as decisions,
-    engine_pushes,
-    event as events,
-    quiet_queue,
-    server,
-    settings,
-)
+from sot_tui.notify import decision_feed, decision_log, engine_pushes, event as events, quiet, server, settings
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, LONG_TIMEOUT_COMMAND, Notifyd
@@ -191,7 +183,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
             if each.what in {EventTopic.PUSH, EventTopic.UNPUSHED}
         ]
         # At the moment of the decision, by which it is the same line in the log of every engine.
-        moments = [decisions.parse_timestamp(each["time"]) for each in log()[1:]]
+        moments = [decision_feed.parse_timestamp(each["time"]) for each in log()[1:]]
         assert [each.at for each in lines] == moments
         kept = os.path.realpath(f"{base}/{decision_log.FILE_NAME}")
         assert list_open_files_below(kept)
@@ -425,9 +417,7 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
         await until(
             lambda: (
-                quiet_queue.open_held_push_queue(
-                    home, os.environ, settings.notify_state_dir(os.environ)
-                ).count_held_pushes()
+                quiet.open_held_push_queue(home, os.environ, settings.notify_state_dir(os.environ)).count_held_pushes()
                 == 2
             ),
             "both held",
@@ -447,7 +437,7 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(
 async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_restart(
     comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(quiet_queue, "RELEASE_SECS", 0.05)
+    monkeypatch.setattr(quiet, "RELEASE_SECS", 0.05)
     home = put_entries(comm_home)
     async with engine(home, topic) as one:
         await until_said(one, "the hooks' pushes are taken at")

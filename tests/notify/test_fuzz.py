@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.notify import decide, push_wording, server as servers, socket_lines as frames
+from sot_tui.notify import decide, server as servers, socket_lines as frames
 from sot_tui.notify.claims import make_finished_turn_key
 from tests.notify.notifyd_process import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, read_reply, send_bytes
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, STOP, fields, line
@@ -348,7 +348,7 @@ class Fuzz:
             self.claimed.add(make_finished_turn_key(event))
         decision = decide.decide_push(event)
         if decision.outcome == decide.SEND:
-            self.due[push_wording.build_push_for_hook_event(event, decision.urgency, frame.workspace, "").body] += 1
+            self.due[decide.build_push_for_hook_event(event, decision.urgency, frame.workspace, "").body] += 1
         return ACCEPTED
 
 

@@ -16,10 +16,10 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import SummaryCommandRunner, make_push_text_generator
+from sot_tui.notify.decide import GeneratedPushText
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, SessionLabelUpdatePlan, hash_string_pair
-from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, write_summary_program
 from tests.protocol.faults.disks import FailingDisk, record_steps

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.notify import decision_log, delivery, quiet, quiet_queue
+from sot_tui.notify import decision_log, delivery, quiet
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.quiet import QuietHours
@@ -118,12 +118,12 @@ def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(s
     home = CommHome(str(short_tmp_path / "comm"), clock=clock)
     minute = quiet.to_minutes_since_local_midnight(clock.now())
     hours = QuietHours(minute, (minute + 10) % 1440, blocked_passes=False)
-    gate = quiet_queue.HeldPushQueue(home, str(short_tmp_path / "base"), hours)
+    gate = quiet.HeldPushQueue(home, str(short_tmp_path / "base"), hours)
     sent: list[PushNotification] = []
     assert gate.send_or_hold_push(taking([]), TURN).postponed
     assert gate.send_or_hold_push(taking([]), NEED).postponed
     assert gate.send_digest("box", taking(sent)) is None
-    again = quiet_queue.HeldPushQueue(home, str(short_tmp_path / "base"), hours)  # as after a restart
+    again = quiet.HeldPushQueue(home, str(short_tmp_path / "base"), hours)  # as after a restart
     assert again.count_held_pushes() == 2
     clock.sleep(600)
     assert not again.send_or_hold_push(taking([]), TURN).postponed
@@ -141,14 +141,14 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
     home = CommHome(str(short_tmp_path / "comm"))
     minute = quiet.to_minutes_since_local_midnight(time.time())
     folder = str(short_tmp_path / "base")
-    keeping = quiet_queue.HeldPushQueue(
+    keeping = quiet.HeldPushQueue(
         home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
     assert keeping.send_or_hold_push(taking([]), TURN).postponed
     with open(keeping.path, "ab") as file:
         file.write(b'{"title":"torn')
     assert keeping.send_or_hold_push(taking([]), NEED).postponed
-    telling = quiet_queue.HeldPushQueue(home, folder, None)
+    telling = quiet.HeldPushQueue(home, folder, None)
     refused = telling.send_digest("box", lambda _notice: PushSendResult(delivered=False))
     assert refused is not None
     assert not refused.delivered
@@ -162,9 +162,7 @@ def test_digest_when_two_tell_at_once_then_one_does(short_tmp_path: Path) -> Non
     home, folder = CommHome(str(short_tmp_path / "comm")), str(short_tmp_path / "base")
     minute = quiet.to_minutes_since_local_midnight(time.time())
     assert (
-        quiet_queue.HeldPushQueue(
-            home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
-        )
+        quiet.HeldPushQueue(home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
         .send_or_hold_push(taking([]), TURN)
         .postponed
     )
@@ -174,16 +172,16 @@ def test_digest_when_two_tell_at_once_then_one_does(short_tmp_path: Path) -> Non
         sending.set()
         return PushSendResult(may_end.wait(DEADLINE_SECS))
 
-    first = threading.Thread(target=quiet_queue.HeldPushQueue(home, folder, None).send_digest, args=("box", slow))
+    first = threading.Thread(target=quiet.HeldPushQueue(home, folder, None).send_digest, args=("box", slow))
     first.start()
     assert sending.wait(DEADLINE_SECS)
     assert (
-        quiet_queue.HeldPushQueue(home, folder, None).send_digest("box", lambda _notice: PushSendResult(delivered=True))
+        quiet.HeldPushQueue(home, folder, None).send_digest("box", lambda _notice: PushSendResult(delivered=True))
         is None
     )
     may_end.set()
     first.join()
-    assert quiet_queue.HeldPushQueue(home, folder, None).count_held_pushes() == 0
+    assert quiet.HeldPushQueue(home, folder, None).count_held_pushes() == 0
 
 
 def test_push_when_it_cannot_be_kept_then_it_is_sent(short_tmp_path: Path) -> None:
@@ -191,7 +189,7 @@ def test_push_when_it_cannot_be_kept_then_it_is_sent(short_tmp_path: Path) -> No
     home = CommHome(str(short_tmp_path / "comm"))
     minute = quiet.to_minutes_since_local_midnight(time.time())
     (short_tmp_path / "base").write_text("no folder")
-    gate = quiet_queue.HeldPushQueue(
+    gate = quiet.HeldPushQueue(
         home, str(short_tmp_path / "base"), QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
     sent: list[PushNotification] = []
@@ -279,17 +277,17 @@ def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_un
     )
     hours = QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     answers = [False, False, False, True]
-    assert quiet_queue.HeldPushQueue(home, folder, hours).send_or_hold_push(taking([]), TURN).postponed
+    assert quiet.HeldPushQueue(home, folder, hours).send_or_hold_push(taking([]), TURN).postponed
     over = Waits(6)
     notifyd._send_quiet_hours_digests(
-        quiet_queue.HeldPushQueue(home, folder, None),
+        quiet.HeldPushQueue(home, folder, None),
         "box",
         lambda _: PushSendResult(answers.pop(0)),
         cast("Event", over),
     )
-    assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[quiet_queue.RELEASE_SECS] * 3]
+    assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[quiet.RELEASE_SECS] * 3]
     assert answers == []
 
 
 def test_home_when_it_has_no_held_file_then_count_is_nothing() -> None:
-    assert quiet_queue.open_held_push_queue(get_current_comm_home(), os.environ, base()).count_held_pushes() == 0
+    assert quiet.open_held_push_queue(get_current_comm_home(), os.environ, base()).count_held_pushes() == 0

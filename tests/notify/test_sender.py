@@ -13,10 +13,9 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import decision_log, delivery, hook, sender as senders, settings
-from sot_tui.notify.decide import PushNotification
+from sot_tui.notify.decide import GeneratedPushText, PushNotification
 from sot_tui.notify.decision_log import DecisionLogEntry
 from sot_tui.notify.delivery import PushDeliveryContext
-from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame

@@ -15,10 +15,10 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.notify import client, server as servers, socket_lines as frames
+from sot_tui.notify import server as servers, socket_lines as frames
+from sot_tui.notify.decide import GeneratedPushText
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.delivery import PushDeliveryContext
-from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.server import NotifyServer, NotifySocketOpenError
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.notifyd_process import send_bytes
@@ -444,7 +444,7 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(short_tmp_path: Path, reply: bytes) -> None:
     """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
     with answering(short_tmp_path, reply) as path:
-        assert client.submit_to_notify_daemon(
+        assert frames.submit_to_notify_daemon(
             NotifyRequestFrame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS
         )
 
@@ -455,7 +455,7 @@ def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(short_tmp_pat
 def test_hand_over_when_anything_else_comes_then_not_taken(short_tmp_path: Path, reply: bytes | None) -> None:
     """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
     with answering(short_tmp_path, reply) as path:
-        assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
+        assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
 
 
 def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(short_tmp_path: Path) -> None:
@@ -463,20 +463,20 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(short_
     clock = SystemClock()
     with answering(short_tmp_path, None) as path:
         end = clock.monotonic() + 0.02
-        assert not client.submit_to_notify_daemon(
+        assert not frames.submit_to_notify_daemon(
             NotifyRequestFrame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end
         )
         assert clock.monotonic() < end + DEADLINE_SECS / 2
-    assert client.BUDGET_SECS == 0.25
+    assert frames.BUDGET_SECS == 0.25
 
 
 def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(short_tmp_path: Path, daemon: Daemon) -> None:
     """NFA-02: with no daemon to reach, the hook sends the push itself, once."""
     clock = SystemClock()
-    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), f"{short_tmp_path}/absent", clock)
-    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), "/" + "x" * 300, clock)
-    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
+    assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), f"{short_tmp_path}/absent", clock)
+    assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), "/" + "x" * 300, clock)
+    assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
     assert not daemon.logged
-    assert client.submit_to_notify_daemon(
+    assert frames.submit_to_notify_daemon(
         NotifyRequestFrame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS
     )

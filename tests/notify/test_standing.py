@@ -14,16 +14,16 @@ import pytest
 from sot_tui import cli
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import (
+    decision_feed,
     decision_log,
-    decision_outcome,
     engine_pushes,
     notifier_status,
     server,
     settings as configured,
     socket_lines as frames,
 )
+from sot_tui.notify.decision_feed import LoggedPushDecision, PushOutcome
 from sot_tui.notify.decision_log import DecisionLogEntry
-from sot_tui.notify.decision_outcome import LoggedPushDecision, PushOutcome
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics
@@ -159,7 +159,7 @@ def hooked(payload: dict[str, str], *words: str, **more: str) -> None:
 
 def decisions() -> list[LoggedPushDecision]:
     lines = Path(base(), decision_log.FILE_NAME).read_bytes().splitlines()
-    return [one for line in lines if (one := decision_outcome.parse_push_decision(line))]
+    return [one for line in lines if (one := decision_feed.parse_push_decision(line))]
 
 
 @pytest.mark.parametrize("payload", [PERMISSION, TURN, WITHIN], ids=["need", "turn", "agent"])

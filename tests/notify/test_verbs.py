@@ -228,7 +228,7 @@ def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(
     """The hook imports neither asyncio nor third-party code, and no HTTP client when the daemon sends."""
     served = Daemon(short_tmp_path)
     code = (
-        "import sys, io, os; from sot_tui.notify import client; client.BUDGET_SECS; "
+        "import sys, io, os; from sot_tui.notify import socket_lines as client; client.BUDGET_SECS; "
         "client.submit_to_notify_daemon.__defaults__ = (60.0, None); "
         "from sot_tui.cli import main; main(['notify']); print(*sys.modules)"
     )

@@ -13,7 +13,7 @@ from sot_tui.agents import catalog, poll_command
 from sot_tui.agents.doors.server_companion import is_request_to_run_poll_command
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
-from sot_tui.setup.checks import start_checks
+from sot_tui.setup.checks import hook_checks
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 
 EVERY_HOOK = sorted(entry.words for entry in catalog.DEFAULT.hooks)
@@ -129,7 +129,7 @@ def test_claude_when_it_is_old_then_it_gets_only_what_it_knows(box, monkeypatch,
         has_bell,
         True,
     )
-    (finding,) = start_checks.check_agent_start_options(get_current_comm_home(), catalog.DEFAULT, os.environ)
+    (finding,) = hook_checks.check_agent_start_options(get_current_comm_home(), catalog.DEFAULT, os.environ)
     assert f"Claude Code {version} has no plugin modules" in finding.fact
 
 

@@ -29,8 +29,8 @@ from sot_tui.engine.rows import capsule_protocol, emulation, run_folder
 from sot_tui.engine.rows.terminal_host import capsule_server
 from sot_tui.fleet.planned import values as planned
 from sot_tui.hooks import hook_input
-from sot_tui.notify import claims, decision_log, engine_pushes, quiet_queue, sender, socket_lines
-from sot_tui.notify.phone import budget, envelope, offers
+from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
+from sot_tui.notify.phone import budget, buttons, offers
 from sot_tui.screens.changes import diff_view
 from sot_tui.screens.conversation import rendering
 from sot_tui.screens.messages import mail_search, message_list
@@ -45,7 +45,7 @@ from sot_tui.work import changes, diff, project
 from sot_tui.work.checks import changed_tests
 from sot_tui.work.merge import passed_trees
 from sot_tui.work.pulls import feedback, query
-from sot_tui.work.review import findings, reviewer_run
+from sot_tui.work.review import reviewer_run
 from sot_tui.work.working_copy import teardown
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
@@ -96,8 +96,8 @@ LIMITS = {
     "Uncommitted changes": [changes.MAX_TOTAL_BYTES, changes.MAX_FILES],
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
-    "Prompt of a reviewer": [findings.MAX_PROMPT_DIFF_CHARS, reviewers.MAX_TASK_CHARS],
-    "Findings of a review": [findings.MAX_FINDINGS, findings.MAX_FINDING_CHARS],
+    "Prompt of a reviewer": [reviewer_run.MAX_PROMPT_DIFF_CHARS, reviewers.MAX_TASK_CHARS],
+    "Findings of a review": [reviewer_run.MAX_FINDINGS, reviewer_run.MAX_FINDING_CHARS],
     "Run of a reviewer": [reviewer_run.TIMEOUT_SECS, reviewer_run.MAX_OUTPUT_BYTES],
     "Reviews at once": [reviewers.MAX_RUNNING],
     "Notes for a successor": [hand_over_notes.MAX_CONVERSATION_CHARS, hand_over_notes.MAX_FILES],
@@ -114,12 +114,12 @@ LIMITS = {
     "Pull requests with one branch name": [query.MAX_PER_BRANCH],
     "Checks, reviews, threads or comments of a pull request": [query.MAX_ITEMS],
     "Feedback in one prompt": [feedback.MAX_PROMPT_CHARS, feedback.MAX_LOGS, feedback.MAX_LOG_LINES],
-    "Request in a push": [envelope.TEXT_BYTES],
+    "Request in a push": [buttons.TEXT_BYTES],
     "Any push": [sender.BODY_BYTES],
     "Pushes in a day while answers are on": [budget.DAILY_LIMIT],
     "Pushes waiting to be sent": [engine_pushes.MAX_QUEUED],
     "Settled pushes whose buttons are remembered": [offers.MAX_OFFERS],
-    "Pushes held during quiet hours": [quiet_queue.FILE_BYTES],
+    "Pushes held during quiet hours": [quiet.FILE_BYTES],
     "Finished turns remembered as pushed": [claims.CAPACITY],
     "`on_…` commands": [on_change.MAX_CONCURRENT, on_change.MAX_WAITING],
     "Variable of an `on_…` command": [on_change.MAX_VALUE_CHARS],

@@ -28,9 +28,9 @@ class ClaudeAdapter(AgentAdapter):
         return claude_files.read_session_status(files, folder, pid)
 
     def has_subagent_call_finished(self, files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
-        from sot_tui.agents.sessions import claude_subagents
+        from sot_tui.agents.transcripts import claude_records
 
-        return claude_subagents.has_requested_tool_call_finished(files, event, since)
+        return claude_records.has_requested_tool_call_finished(files, event, since)
 
     def is_dialog_complete(self, labels: Sequence[str]) -> bool:
         from sot_tui.agents.doors import claude_choices

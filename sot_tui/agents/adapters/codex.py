@@ -36,9 +36,9 @@ class CodexAdapter(AgentAdapter):
     def find_pending_plan(
         self, files: CachedFileReader, session: Session, environ: Mapping[str, str]
     ) -> ProposedPlan | None:
-        from sot_tui.agents.sessions import codex_plans
+        from sot_tui.agents.sessions import codex_files
 
-        return codex_plans.find_pending_plan(files, session, environ)
+        return codex_files.find_pending_plan(files, session, environ)
 
     def queue_message(self, session: Session, message: str) -> bool:
         """Run `codex queue` with the session's own executable and config folder."""

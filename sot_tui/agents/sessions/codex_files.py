@@ -2,6 +2,9 @@
 
 The log does not record permission requests, so a tool call without a result is either running or awaiting approval. For
 sessions on Codex's shared server, the `codex_server` module can tell which.
+
+The menu "Implement this plan?" exists only in Codex's terminal: the server sends no request for it, and a No is not
+recorded anywhere.
 """
 
 from __future__ import annotations
@@ -10,28 +13,41 @@ import errno
 from contextlib import suppress
 
 from sot_tui.agents import codex, conversations
+from sot_tui.agents.adapters.interface import ProposedPlan
+from sot_tui.agents.doors.request_form import string_or_empty
 from sot_tui.agents.report import FILE, IDLE, NO_REPORT, StatusReport
+from sot_tui.agents.sessions import tmux_panes
 from sot_tui.agents.sessions.session import (
     BY_QUEUE,
+    CachedFileReader,
     Session,
     get_nested_text,
     get_nested_value,
     iter_records_newest_first,
     parse_json_object,
+    parse_timestamp,
 )
-from sot_tui.agents.transcripts.summaries import codex_log, wording
-from sot_tui.agents.transcripts.summaries.summary import EMPTY
+from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, compute_capped_percent
+from sot_tui.agents.transcripts import events
+from sot_tui.agents.transcripts.summaries import wording
+from sot_tui.agents.transcripts.summaries.summary import (
+    EMPTY,
+    ConversationSummary,
+    TranscriptSummaryRules,
+    parse_record_timestamp,
+)
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Mapping
+    from typing import Any
 
-    from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
     from sot_tui.base.disk import Disk
 
 FOLDER = codex.LOCKS
+QUESTION = "Implement this plan?"
 
 
 class CodexThreadReader:
@@ -68,7 +84,7 @@ class CodexThreadReader:
                 self._headers[log] = header
             if is_subagent:
                 continue
-            summary = self._follower.read_summary(log, codex_log.FORMAT)
+            summary = self._follower.read_summary(log, FORMAT)
             report = summary.to_status_report(hides_approvals=True) if summary else NO_REPORT
             if not log or 0 < report.since < int(opened) - 1:  # the log's last state is from an earlier process
                 report = StatusReport(IDLE, "", FILE, opened)
@@ -122,3 +138,112 @@ def _parse_log_header(data: bytes) -> tuple[str, bool]:
     """Return a thread's working directory, and whether it belongs to a sub-agent, from its log's first line."""
     payload = parse_json_object(data.partition(b"\n")[0]).get("payload")
     return get_nested_text(payload, "cwd"), get_nested_value(payload, "source", "subagent") is not None
+
+
+def find_pending_plan(files: CachedFileReader, session: Session, environ: Mapping[str, str]) -> ProposedPlan | None:
+    """Return the plan that ended a session's last turn, unless its tmux pane shows that the menu has closed."""
+    if not session.finished or (session.maybe_left and not session.pid):
+        return None
+    (markdown,) = files.read_and_parse(session.transcript, parse_last_plan, end=True)
+    if not markdown:
+        return None
+    screen = session.tmux_socket and tmux_panes.capture_pane_text(session.tmux_socket, session.pane, environ)
+    if screen and QUESTION not in screen:
+        return None
+    return ProposedPlan(session.id, session.row, session.finished, QUESTION, markdown)
+
+
+def parse_last_plan(log: bytes) -> tuple[str]:
+    """Return `(plan,)` for the plan proposed in the last turn of a Codex log, or `("",)` if that turn has none.
+
+    The tuple keeps the result truthy. `CachedFileReader` would take a bare "" for a half-written file, and return the
+    previous plan.
+    """
+    for record in iter_records_newest_first(log):
+        payload = record.get("payload")
+        if get_nested_value(payload, "type") == "task_started":
+            break
+        if (
+            get_nested_value(payload, "type") == "item_completed"
+            and get_nested_value(payload, "item", "type") == "Plan"
+        ):
+            return (string_or_empty(get_nested_value(payload, "item", "text")),)
+    return ("",)
+
+
+def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+    payload, now = record.get("payload"), parse_record_timestamp(record)
+    kind = get_nested_text(payload, "type")
+    if record.get("type") == "turn_context" or kind == "token_count":
+        return summary._replace(usage=_update_usage_from_record(summary.usage, record))
+    if kind == "task_started":
+        return summary.with_turn_started(now)
+    if kind == "turn_aborted":
+        return summary.with_turn_interrupted(now)
+    if kind == "task_complete":
+        return _apply_turn_end(summary, payload, now)
+    return _apply_response_item(summary, kind, payload, now)
+
+
+def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -> ConversationSummary:
+    if error := get_nested_text(payload, "error", "message"):
+        return summary.with_turn_failed(wording.extract_error_message(error), now)
+    return (
+        summary.with_turn_started_if_idle(now)
+        .with_assistant_message(get_nested_text(payload, "last_agent_message"), now)
+        .with_turn_finished(now)
+    )
+
+
+def _apply_response_item(summary: ConversationSummary, kind: str, item: object, now: float) -> ConversationSummary:
+    if kind.endswith("_call_output"):
+        return summary.with_tool_result(get_nested_text(item, "call_id"), now)
+    if kind in {"function_call", "custom_tool_call"}:
+        arguments = parse_json_object(str(get_nested_value(item, "arguments")).encode("utf-8", "replace")) or item
+        return summary.with_tool_call(get_nested_text(item, "call_id"), get_nested_text(item, "name"), arguments, now)
+    if get_nested_value(item, "role") == "user":
+        return summary.with_first_prompt(
+            events.event_from_prompt(events.extract_message_texts(get_nested_value(item, "content")))[1]
+        )
+    if get_nested_value(item, "role") == "assistant" and not summary.error:
+        return summary.with_assistant_message(
+            "\n".join(events.extract_message_texts(get_nested_value(item, "content"))), now
+        )
+    return summary
+
+
+def _update_usage_from_record(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
+    """Update the usage figures from a log record.
+
+    Figures that the record lacks keep their values. Rate limits that apply to only one model are ignored.
+    """
+    now, payload = parse_timestamp(record.get("timestamp")), record.get("payload")
+    if record.get("type") == "turn_context":
+        return usage._replace(model=get_nested_text(payload, "model"), at=now if usage.context is None else usage.at)
+    info, limits = get_nested_value(payload, "info"), get_nested_value(payload, "rate_limits")
+    context = compute_capped_percent(
+        get_nested_value(info, "last_token_usage", "total_tokens"), get_nested_value(info, "model_context_window")
+    )
+    if context is not None:
+        usage = usage._replace(context=context, at=now)
+    windows = tuple(
+        RateLimitWindow(
+            int(parse_timestamp(get_nested_value(window, "window_minutes"))),
+            used,
+            parse_timestamp(get_nested_value(window, "resets_at")),
+            now,
+        )
+        for window in (get_nested_value(limits, "primary"), get_nested_value(limits, "secondary"))
+        if (used := compute_capped_percent(get_nested_value(window, "used_percent"))) is not None
+    )
+    if windows and get_nested_text(limits, "limit_id") in {"", codex.TABLE.key}:
+        return usage._replace(windows=windows, at=usage.at or now)
+    return usage
+
+
+FORMAT = TranscriptSummaryRules(
+    _add_record_to_summary,
+    rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
+    rb'|event_msg", ?"payload": ?\{"type": ?"item_)',
+    lambda summary: summary.is_last_turn_outcome_known and bool(summary.usage.model and summary.usage.windows),
+)

@@ -7,13 +7,20 @@ from __future__ import annotations
 
 from sot_tui.agents import copilot
 from sot_tui.agents.report import FILE, IDLE, StatusReport
-from sot_tui.agents.sessions.session import Session, get_nested_text, parse_pid
-from sot_tui.agents.transcripts.summaries import copilot_log, wording
+from sot_tui.agents.sessions.session import Session, get_nested_text, get_nested_value, parse_pid
+from sot_tui.agents.transcripts.summaries import wording
+from sot_tui.agents.transcripts.summaries.summary import (
+    ConversationSummary,
+    PendingToolCall,
+    TranscriptSummaryRules,
+    parse_record_timestamp,
+)
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from typing import Any
 
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
@@ -48,7 +55,7 @@ def read_sessions(
                 pid=pid,
                 title=title,
             )
-            summary = logs.read_summary(log, copilot_log.FORMAT)
+            summary = logs.read_summary(log, FORMAT)
             if summary is None:  # there is no log before the first prompt
                 yield session._replace(report=StatusReport(IDLE, "", FILE))
             else:
@@ -66,3 +73,59 @@ def _is_copilot_process(procs: ProcessInfoProvider, pid: int) -> bool:
 def _parse_workspace_yaml(data: bytes) -> dict[str, str]:
     pairs = (line.partition(": ") for line in data.decode("utf-8", "replace").split("\n"))
     return {key: value.strip("'\"\r") for key, _, value in pairs if value and value[0] not in "|>"}
+
+
+def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+    data, now = record.get("data"), parse_record_timestamp(record)
+    if (
+        get_nested_value(data, "parentToolCallId") and get_nested_text(record, "type") != "permission.requested"
+    ):  # a sub-agent's
+        return summary
+    match get_nested_text(record, "type"):
+        case "session.start" | "session.resume":
+            return summary._replace(turn="", since=now, calls=())
+        case "user.message":
+            return summary.with_turn_started(now).with_first_prompt(get_nested_text(data, "content"))
+        case "assistant.turn_start":
+            return summary.with_turn_started_if_idle(now)
+        case "assistant.message":
+            summary = summary.with_assistant_message(get_nested_text(data, "content"), now)
+            # Copilot's "turn" is one model call. Only a message without tool calls ends a turn in our sense.
+            return summary if get_nested_value(data, "toolRequests") else summary.with_turn_finished(now)
+        case "abort":
+            return summary.with_turn_interrupted(now)
+        case "permission.completed" if (
+            get_nested_value(data, "result", "interrupt") is True
+        ):  # no `abort` follows a hook's refusal
+            return summary.with_turn_interrupted(now)
+        case "session.error":
+            return summary.with_turn_failed(get_nested_text(data, "message"), now)
+        case kind:
+            return _apply_tool_event(summary, kind, data, now)
+
+
+def _apply_tool_event(summary: ConversationSummary, kind: str, data: object, now: float) -> ConversationSummary:
+    call_id = get_nested_text(data, "requestId") or get_nested_text(data, "toolCallId")
+    if kind in {"permission.completed", "tool.execution_complete"}:
+        return summary.with_tool_result(call_id, now)
+    if kind == "permission.requested":
+        request = get_nested_value(data, "permissionRequest")
+        subject = wording.to_one_line(
+            get_nested_text(request, "fullCommandText") or get_nested_text(request, "intention") or "a tool"
+        )
+        return summary.with_pending_tool_call(PendingToolCall(call_id, "", subject, now, needs_approval=True))
+    if kind == "tool.execution_start" and get_nested_text(data, "toolName") == "ask_user":
+        question = (
+            get_nested_text(data, "arguments", "question")
+            or get_nested_text(data, "arguments", "message")
+            or "asks a question"
+        )
+        return summary.with_pending_tool_call(PendingToolCall(call_id, "", "", now, wording.to_one_line(question)))
+    if kind == "tool.execution_start":
+        return summary.with_tool_call(
+            call_id, get_nested_text(data, "toolName"), get_nested_value(data, "arguments"), now
+        )
+    return summary
+
+
+FORMAT = TranscriptSummaryRules(_add_record_to_summary, rb'\{"type": ?"(?:system\.|session\.usage)')

@@ -29,7 +29,7 @@ from sot_tui.fleet.values import KEYS, MAIL
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
-from sot_tui.notify.phone.envelope import PushTitleAndReplyTopic
+from sot_tui.notify.phone.buttons import PushTitleAndReplyTopic
 from sot_tui.notify.phone.listener import PhoneTapListener
 from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushWithButtonsRecord
 from sot_tui.notify.phone.project_paths import ProjectPathChecker

@@ -15,7 +15,7 @@ from sot_tui.engine.machines import decoding
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window_client import RequestNotSent, WindowClient
 from sot_tui.wire.machines import ssh, untrusted
-from sot_tui.wire.machines.ssh_timeouts import read_ssh_timeouts
+from sot_tui.wire.machines.ssh import read_ssh_timeouts
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:

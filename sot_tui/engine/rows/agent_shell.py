@@ -12,7 +12,7 @@ from sot_tui.agents import catalog, custom_agents
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.text import sanitize_line
 from sot_tui.work.project_environment import find_checkout_above
-from sot_tui.work.shell import agent_call, variables, versions
+from sot_tui.work.shell import agent_call, variables
 from sot_tui.work.shell.running import UserShell
 from sot_tui.work.working_copy.environment import find_working_copy
 
@@ -65,7 +65,7 @@ def read_agent_shell(
         copy.read_shell(environ, folder, name) if copy else variables.read_shell_variables(environ, folder, top, name)
     )
     _keep_agents_on_path(found.environ, environ.get("PATH", ""))
-    notes = [*found.notes, *versions.list_unmet_wishes(found.environ, folder, top)]
+    notes = [*found.notes, *variables.list_unmet_wishes(found.environ, folder, top)]
     call = agent_call.AgentCall(found.environ)
     try:
         call = agent_call.try_agent_call(name, found.definition, found.environ) if found.definition else call

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import BLOCKED
 from sot_tui.notify.decision_log import OVER_LIMIT, PushSendResult
-from sot_tui.notify.quiet_queue import HeldPushQueue
+from sot_tui.notify.quiet import HeldPushQueue
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

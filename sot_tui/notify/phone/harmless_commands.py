@@ -1,4 +1,9 @@
-"""Checks every part of a command line against the built-in and the user's allow-lists. Nothing is run."""
+"""Splits a command line, and checks every part against the built-in and the user's allow-lists. Nothing is run.
+
+It understands quoting, `*` and `?`, the separators `&&`, `||`, `|`, `;` and newline, and redirections that only merge
+or discard output. Everything else raises `UnsupportedShellSyntax`: expansions, substitutions, subshells,
+here-documents, comments, background jobs and redirections to files.
+"""
 
 from __future__ import annotations
 
@@ -6,22 +11,33 @@ import glob
 import os
 import re
 from itertools import islice
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.notify.phone import shell_syntax
 from sot_tui.notify.phone.known_programs import ALLOWED_ASSIGNMENTS, LAUNCHERS, PROGRAMS
-from sot_tui.notify.phone.shell_syntax import UnsupportedShellSyntax
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.notify.phone.project_paths import ProjectPathChecker
-    from sot_tui.notify.phone.shell_syntax import ShellWord
 
 MAX_CHARS, MAX_MATCHES, MAX_FOLDERS = 2000, 500, 8
 """Limits on the work for one command. A command that exceeds them is not considered harmless."""
 
 _TRUSTED_BIN_PREFIX = re.compile(r"(/usr/bin|/bin|(\./)?(\.?venv/bin|node_modules/\.bin))/(?=[\w.-]+$)")
+_SPACES = re.compile(r"[ \t]+")
+_SEPARATOR = re.compile(r"&&|\|\||\|(?!&)|;|\n")
+_REDIRECTION = re.compile(
+    r"([12]?>&[12]|([12]?>|<) ?/dev/null)(?=[ \t\n;|]|&&|\Z)"
+    r"|&> ?/dev/null *(?=[\n;|]|&&|\Z)"  # in sh, a word after this would be a command of its own
+)
+_WORD_PART = re.compile(
+    r"""(?P<plain>(?:[\w@%+=:,./-]|(?<=[A-Za-z0-9])[~^])+)
+    |(?P<wildcard>\*(?!\*)|\?)
+    |'(?P<single>[^']*)'
+    |"(?P<double>(?:[^"$`\\]|\\[^\n]|\$(?="))*)"
+    |\\(?P<escaped>[^\n])""",
+    re.VERBOSE,
+)
 
 
 def is_harmless_command(
@@ -43,7 +59,7 @@ class _HarmlessCommandChecker:
         self._folders = {folder}
 
     def is_command_line_allowed(self, line: str) -> bool:
-        commands = shell_syntax.parse_shell_command(line)
+        commands = parse_shell_command(line)
         return bool(commands) and all(
             self._is_simple_command_allowed(self._expand_wildcards(words, folder))
             for words in commands
@@ -114,7 +130,7 @@ class _HarmlessCommandChecker:
 
     def _matches_user_allow_list(self, entry: str, words: list[str]) -> bool:
         try:
-            (listed,) = shell_syntax.parse_shell_command(entry)
+            (listed,) = parse_shell_command(entry)
         except ValueError:
             return False
         start = [word.text for word in listed]
@@ -139,3 +155,48 @@ class _HarmlessCommandChecker:
             for folder in self._folders
             for name in {text, *text.split(":")}
         )
+
+
+class UnsupportedShellSyntax(ValueError):
+    """The command line uses shell syntax that this parser does not support."""
+
+
+class ShellWord(NamedTuple):
+    """A shell word with its quotes removed."""
+
+    text: str
+    pattern: str | None
+    """The pattern for `glob`, if the word has an unquoted wildcard."""
+
+
+def parse_shell_command(line: str) -> list[list[ShellWord]]:
+    """Split a command line into simple commands, and return the words of each. Raises UnsupportedShellSyntax."""
+    if not line.replace("\n", " ").replace("\t", " ").isprintable():
+        raise UnsupportedShellSyntax("invisible character")
+    commands: list[list[ShellWord]] = [[]]
+    position = 0
+    while position < len(line):
+        if match := _SPACES.match(line, position) or _REDIRECTION.match(line, position):
+            position = match.end()
+        elif match := _SEPARATOR.match(line, position):
+            commands.append([])
+            position = match.end()
+        else:
+            word, position = _read_shell_word(line, position)
+            commands[-1].append(word)
+    return [words for words in commands if words]
+
+
+def _read_shell_word(line: str, start: int) -> tuple[ShellWord, int]:
+    text, pattern, has_wildcard, position = "", "", False, start
+    while match := _WORD_PART.match(line, position):
+        kind = match.lastgroup or ""
+        part = re.sub(r'\\(["$`\\])', r"\1", match[kind]) if kind == "double" else match[kind]
+        text += part
+        pattern += part if kind == "wildcard" else glob.escape(part)
+        has_wildcard |= kind == "wildcard"
+        position = match.end()
+    # zsh expands =name to the path of a program, and a number before > is a file descriptor.
+    if position == start or text.startswith("=") or (text.isdigit() and line.startswith(("<", ">"), position)):
+        raise UnsupportedShellSyntax(line[start])
+    return ShellWord(text, pattern if has_wildcard else None), position

@@ -1,4 +1,8 @@
-"""Decides whether allowing a request from the phone takes one tap, two, or is refused (docs/internals/phone.md)."""
+"""Decides whether allowing a request from the phone takes one tap, two, or is refused (docs/internals/phone.md).
+
+A request that the allow-list does not cover is searched for signs that it is destructive. If one is found, the push has
+no Yes button. Finding none proves nothing, so Yes still needs a confirming tap.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +12,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.fleet.values import KEYS
-from sot_tui.notify.phone import harmless_commands, warning_signs
-from sot_tui.notify.phone.warning_signs import CREDENTIALS, DELETE, OUTSIDE
+from sot_tui.notify.phone import harmless_commands
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -17,9 +20,31 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import PendingAgentRequest
     from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
-
 MAX_CHARS = 10_000
 """A longer request is not assessed, since it cannot fit in a push."""
+CREDENTIALS, OUTSIDE, DELETE = "credentials", "outside the project", "delete"
+
+_RISKY_KEYWORDS = {
+    DELETE: r"\b(rm\w{0,4}|rimraf|del|shred|unlink\w*|trash|mkfs|wipe\w*|erase|drop(db)?|truncate|dd|flush(all|db))\b"
+    r"|delet|remove|destroy|purge|prune|uninstall|\bgit\b.* (clean|restore|clear|-d|checkout (.* )?(--|\.))(\s|$)"
+    r"|\bpush\b.* :\S|\bdown\b.* (-v|--volumes)",
+    "force": r"\bforce|--hard|--mirror|--no-verify|-auto-approve|\bpush\b.* \+\S|\b(sudo|doas|p?kill(all)?)\b"
+    r"|\b(git|rm|mv|cp|ln|npm)\b.* -[a-z]{0,3}f[a-z]{0,3}\b|\| *(ba|z)?sh\b|dangerously"
+    r"|--discard|\bgit\b.* (checkout|switch|branch) (.* )?(?-i:-[BCM])\b",
+    CREDENTIALS: r"credential|secret|passw|token(?!i)|(api|access|private)[-_ ]?key|authorization|bearer|keychain"
+    r"|\.(env(rc)?|ssh|aws|kube|gnupg|netrc|npmrc|pypirc|pgpass|pem|p12|key)\b|\bid_(rsa|ed25519|ecdsa)|/shadow\b"
+    r"|\b(printenv|gpg|ssh-\w+|(gh|gcloud) auth|(docker|npm|az) login)\b|\benv *($|[|>])|://[^\s/]+:[^\s/]+@|ntfy-url"
+    r"|\$\{?\w*_(key|pass|pat)\b|\bexport -p|\bcurl\b.* (-u|--user)\b",
+}
+_OUTSIDE_HINTS = (
+    r"\$\{?(HOME|TMPDIR|OLDPWD|XDG_)|\$\{?\w+\}?/|--global|\b(ssh|scp|crontab|systemctl) |\bcd( -)? *($|[;&])"
+    r"|\b(p?npm|bun)\b.* -g\b|\brsync\b.* \S+:"
+)
+_NOT_A_PATH = (
+    r"https?://[^\s;|&<>]+|/dev/(null|std\w+)\b|(?:^|(?<=command: ))/(usr/)?bin/\w+(?= )|</\w+>|(?<!\S)//(?= \w)"
+)
+_ROOT = "'"
+"""A placeholder for the project's path. It is unambiguous because quotes have been removed from the text."""
 
 
 class PhoneApprovalLevel(Enum):
@@ -58,8 +83,8 @@ def assess_risk(
             return _assess_command_risk(request, project, user_allow_list)
         text = _extract_dialog_body_text(request) if request.door == KEYS else "\n".join(request.lines)
         return _assess_risk_from_warning_signs(
-            warning_signs.find_risky_keywords(text),
-            is_outside=warning_signs.mentions_location_outside_project(text, project.root),
+            find_risky_keywords(text),
+            is_outside=mentions_location_outside_project(text, project.root),
         )
     except (OSError, ValueError, RecursionError):
         return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, "its paths could not be checked")
@@ -89,8 +114,8 @@ def _assess_command_risk(
     may_be_harmless = is_placed and not request.escalates
     if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project):
         return _HARMLESS
-    signs = warning_signs.find_risky_keywords("\n".join((command, *request.lines)))
-    is_outside = warning_signs.mentions_location_outside_project(command, project.root, folder)
+    signs = find_risky_keywords("\n".join((command, *request.lines)))
+    is_outside = mentions_location_outside_project(command, project.root, folder)
     if signs or is_outside:
         return _assess_risk_from_warning_signs(signs, is_outside=is_outside)
     if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project, user_allow_list):
@@ -116,3 +141,32 @@ def _extract_dialog_body_text(request: PendingAgentRequest) -> str:
         above = re.sub(r"(?m)^\d+ .*", "", above)  # the numbered lines are the contents of the file
     above = re.sub(r"(?m)^/(permissions|hooks) to ", "", above)
     return f"{above}\n{' '.join(above.split())}"
+
+
+def find_risky_keywords(text: str) -> list[str]:
+    """Return the categories of risky keywords in a text: delete, force or credentials."""
+    text = _strip_quotes(text)
+    return [kind for kind, signs in _RISKY_KEYWORDS.items() if re.search(signs, text, re.IGNORECASE | re.MULTILINE)]
+
+
+def mentions_location_outside_project(text: str, project: str, folder: str = "") -> bool:
+    """Return whether a text mentions a location outside the project.
+
+    Relative paths start in `folder`, and symlinks are followed.
+    """
+    text = _strip_quotes(text)
+    if not project.rstrip("/") or re.search(_OUTSIDE_HINTS, text, re.MULTILINE):
+        return True
+    root = os.path.realpath(project)
+    text = re.sub(rf"(?<![\w./]){re.escape(project)}(?![^\s/;])", _ROOT, text)  # the path may contain spaces
+    text = re.sub(_NOT_A_PATH, " ", text, flags=re.MULTILINE)
+    words = {word.replace(_ROOT, root) for word in re.split(r"\s-\w+(?=[/~.])|[\s\0=:,;|&<>(){}\[\]`@]", text)}
+    return any(
+        word.startswith("~") or not f"{os.path.realpath(os.path.join(root, folder, word))}/".startswith(f"{root}/")
+        for word in words
+    )
+
+
+def _strip_quotes(text: str) -> str:
+    text += "\n" + re.sub(r"\\\n(  \| )?", "", text)  # also as a shell joins its lines
+    return re.sub(r"[\"'\\]", "", text).replace("\t", " ")

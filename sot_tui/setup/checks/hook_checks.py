@@ -7,22 +7,27 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents import start_options
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
 from sot_tui.agents.definition import SANDBOX_STEP
+from sot_tui.agents.doors import plugin_state
 from sot_tui.base import program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import probes
-from sot_tui.setup.checks import start_checks
 from sot_tui.setup.checks.finding import SETUP, DoctorFinding, FindingLevel, quote_for_shell
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.install_targets import InstallTarget
     from sot_tui.setup.checks.finding import DoctorCheckInputs
+
+_FALLBACK = "prompts are typed, and only into agents started here"
 
 
 class HookInstallStatus(NamedTuple):
@@ -43,7 +48,7 @@ class HookInstallStatus(NamedTuple):
 def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check each agent's hooks, and report how the dashboard can send answers and prompts to each installed agent."""
     findings = [finding for table in BUILT_IN.values() for finding in _check_agent_installation(subject.home, table)]
-    return findings + start_checks.check_plugin_connections(subject.home, os.environ)
+    return findings + check_plugin_connections(subject.home, os.environ)
 
 
 def _check_agent_installation(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
@@ -63,13 +68,11 @@ def _check_agent_installation(home: CommHome, table: AgentDefinition) -> list[Do
     if not (accounts[0][1].has_folder if accounts else program.find_on_path(table.program, os.environ)):
         return findings
     has_hooks = not accounts or per_account[0][0].level is FindingLevel.OK
-    findings += start_checks.check_agent_start_options(home, table, os.environ)
+    findings += check_agent_start_options(home, table, os.environ)
     findings += _check_sandbox_rules(table) if has_hooks else []
     for target, hooks in accounts:
         findings += (
-            start_checks.check_claude_plugin_is_installed(home, target, has_hooks=not hooks.missing)
-            if hooks.has_folder
-            else []
+            check_claude_plugin_is_installed(home, target, has_hooks=not hooks.missing) if hooks.has_folder else []
         )
     has_problem = any(finding.level is not FindingLevel.OK for finding in findings)
     abilities = table.doors if has_hooks else table.closed_doors
@@ -150,3 +153,54 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
     except SotError as error:
         return status._replace(error=error.message)
     return status._replace(missing=len(missing))
+
+
+def check_agent_start_options(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str]
+) -> list[DoctorFinding]:
+    """Report the hooks, skills and plugins that an agent gets when sot-tui starts it, or why it cannot get them."""
+    what, summary = f"{table.name} started here", start_options.get_hook_loading_options(table).summary
+    if why := plugin.explain_why_plugin_is_unsupported(home, table, environ):
+        return [DoctorFinding(FindingLevel.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
+    if why := plugin.explain_why_plugin_option_is_rejected(home, table, environ):
+        fact = f"{why}, so it starts without the sot-tui plugins; where none is loaded, {_FALLBACK}"
+        setting = start_options.get_hook_loading_options(table).plugins_forbidden
+        policy_file, _ = plugin.find_admin_managed_setting(home, table, environ, setting)
+        step = "ask your administrator to allow it" if policy_file else ""
+        return [DoctorFinding(FindingLevel.WARN, what, fact, step)]
+    return (
+        [DoctorFinding(FindingLevel.OK, what, f"gets {summary} from its start command", quiet=True)] if summary else []
+    )
+
+
+def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list[DoctorFinding]:
+    """Warn about running Claude Code sessions in which sot-tui's plugin is not connected to the engine."""
+    step = "restart that agent; if it runs in another terminal, first run sot-tui setup"
+    return [
+        DoctorFinding(FindingLevel.WARN, "prompts", problem, step)
+        for problem in plugin_state.find_plugin_problems(home, environ)
+    ]
+
+
+def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
+    """Report whether a Claude Code account has the current plugin, which sessions outside the dashboard load."""
+    if not plugin.is_plugin_supported_by_agent(target.table):
+        return []
+    what, folder = f"plugin of {target.agent_key_and_account}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
+    if plugin.is_installed_plugin_up_to_date(home, target.folder):
+        return [DoctorFinding(FindingLevel.OK, what, f"installed in {folder}", quiet=True)]
+    if plugin.is_plugin_installed(target.folder):
+        return [
+            DoctorFinding(
+                FindingLevel.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP
+            )
+        ]
+    if plugin.is_plugin_name_taken(target.folder):
+        return [
+            DoctorFinding(
+                FindingLevel.WARN, what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP
+            )
+        ]
+    if not has_hooks:  # the warning about the hooks has the same fix
+        return [DoctorFinding(FindingLevel.OK, what, "comes with the hooks, which are missing too", SETUP, quiet=True)]
+    return [DoctorFinding(FindingLevel.WARN, what, "not installed, so in other terminals it cannot be prompted", SETUP)]

@@ -138,7 +138,7 @@ def report_wrong_socket_owner(path: str) -> DoctorFinding:
 
 def _gather_notification_diagnostics(home: CommHome, settings: Config) -> NotificationDiagnostics:
     from sot_tui.notify import notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
-    from sot_tui.notify.decision_outcome import PushOutcome  # noqa: PLC0415
+    from sot_tui.notify.decision_feed import PushOutcome  # noqa: PLC0415
     from sot_tui.notify.running_senders import PushTopicMatch  # noqa: PLC0415
 
     status = notifier_status.read_notifier_status(home, os.environ, settings)

@@ -56,7 +56,7 @@ def main(argv: list[str]) -> int:
 
 def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *, share_login: bool) -> None:
     from sot_tui.notify import sender  # noqa: PLC0415  (HTTP is slow to import)
-    from sot_tui.notify.phone import envelope, listener, offers  # noqa: PLC0415  (as above)
+    from sot_tui.notify.phone import buttons, listener, offers  # noqa: PLC0415  (as above)
 
     if reason := user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
         raise RefusedError(f"only a person may do this, and not this process: {reason}")
@@ -98,7 +98,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         raise RefusedError(f"a button could not post its answer ({sent.failure_description}); {advice}")
     warning = SECURITY_WARNING.format(minutes=offers.BUTTON_TTL_SECS // 60, login=_LOGIN_WARNING * share_login)
     notice = PushNotification(f"Answers from away · {host}", warning, INFO)
-    button = envelope.PushTitleAndReplyTopic(notice.title, button_target).build_ntfy_actions_header([("Try it", code)])
+    button = buttons.PushTitleAndReplyTopic(notice.title, button_target).build_ntfy_actions_header([("Try it", code)])
     sent = sender.PushSender.with_shared_rate_limit(home, base, target, host).send(notice, button)
     if not sent.delivered:
         raise RefusedError(

@@ -16,7 +16,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines import command_log, handshake, ssh, untrusted
-from sot_tui.wire.machines.ssh_timeouts import read_ssh_timeouts
+from sot_tui.wire.machines.ssh import read_ssh_timeouts
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:

@@ -1,7 +1,8 @@
 """Builds and starts the ssh commands that run sot-tui on another machine, and explains their failures.
 
-The user's own ssh and its config decide how a machine is reached. All forwarding is turned off regardless of that
-config, so the remote machine cannot connect back to this one. All commands for one machine share one ssh connection.
+The user's own ssh and its config decide how a machine is reached, and our time-outs apply only where it sets none. All
+forwarding is turned off regardless of that config, so the remote machine cannot connect back to this one. All commands
+for one machine share one ssh connection.
 """
 
 from __future__ import annotations
@@ -10,11 +11,10 @@ import os
 import re
 
 from sot_tui.base import paths
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.base.text import sanitize_line
 from sot_tui.wire import endpoints
-from sot_tui.wire.machines.ssh_timeouts import SshTimeouts, read_ssh_timeouts
 from sot_tui.wire.machines.status import LoginFailed, MachineNeedsUpgrade, MachineUnreachable, NotInstalledOnMachine
 
 if TYPE_CHECKING:
@@ -24,6 +24,10 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.wire.machines.stored import RemoteMachine
 
+_CONNECT_SECS = 10
+_READ_CONFIG_SECS = 2.0
+_SSH_DEFAULT_COUNT = 3
+_DEBIAN_BATCH_INTERVAL = 300
 SERVE = ("machine", "serve")
 """The subcommand that connects its standard input and output to the daemon."""
 SERVE_IF_RUNNING = (*SERVE, "--no-start")
@@ -60,6 +64,46 @@ _FIND_AND_RUN = (
     f'[ -x "$p" ] || exit {NOT_FOUND}; exec "$p" "$@"'
 )
 """Runs sot-tui from its known path, else from the usual folders, else from where the user's login shell finds it."""
+
+
+class SshTimeouts(NamedTuple):
+    """The defaults are short: a shared connection that has died must end soon, as reconnecting goes through it."""
+
+    connect: int = _CONNECT_SECS
+    alive_interval: int = 5
+    alive_count: int = 2
+
+    @property
+    def options(self) -> tuple[str, ...]:
+        return (
+            f"ConnectTimeout={self.connect}",
+            f"ServerAliveInterval={self.alive_interval}",
+            f"ServerAliveCountMax={self.alive_count}",
+        )
+
+    @property
+    def extra_login_secs(self) -> int:
+        """How much longer than usual to wait for the first answer."""
+        return max(0, self.connect - _CONNECT_SECS)
+
+
+def read_ssh_timeouts(environ: Mapping[str, str], target: str) -> SshTimeouts:
+    """Ask `ssh -G`, which makes no connection. A value that equals ssh's own default counts as not set."""
+    from sot_tui.base import runner  # noqa: PLC0415  (imports subprocess)
+
+    ours = SshTimeouts()
+    if environ.get(NO_PROGRAMS_VARIABLE):
+        return ours
+    config = runner.run_and_capture_stdout(["ssh", "-G", "--", target], _READ_CONFIG_SECS, env=environ)
+    numbers = {name: int(value) for name, value in re.findall(r"(?m)^(\w+) (\d{1,6})$", config)}
+    interval, count = numbers.get("serveraliveinterval", 0), numbers.get("serveralivecountmax", _SSH_DEFAULT_COUNT)
+    if interval == _DEBIAN_BATCH_INTERVAL and "batchmode yes" in config:
+        interval = 0
+    return SshTimeouts(
+        numbers.get("connecttimeout", ours.connect),
+        interval or ours.alive_interval,
+        count if interval or count != _SSH_DEFAULT_COUNT else ours.alive_count,
+    )
 
 
 def is_safe_program_path(path: str) -> bool:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, tree_edits
-from sot_tui.work.conflicts import lock_files, mechanical
+from sot_tui.work.conflicts import mechanical
 from sot_tui.work.merge import inspection, prompts, wording
 from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError, run_cancellable_command
 from sot_tui.work.shell.commands import prepare_command
@@ -18,6 +19,13 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.context import MergeContext
     from sot_tui.work.merge.plan import MergePlan
     from sot_tui.work.merge.scratch import ScratchWorktree
+
+_FORMATS = (
+    ("\n[[package]]\n", "\n[[package]]\n", r"(?m)^(?:name|version|source) = .*"),
+    ("\n__metadata:\n", "\n\n", "^.*"),
+)
+"""For TOML and for Yarn 2: what marks the format, what precedes each package, and the lines that identify one."""
+_PIN = re.compile(r"\d\.\d|sha\d+[-:]|checksum")
 
 
 def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, method: str) -> MergePlan:
@@ -37,7 +45,7 @@ def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, metho
             code, output = run_cancellable_command(context, argv, folder, environ)
             with open(path, "rb") as file:
                 result = file.read()
-            if not code and lock_files.keeps_both_sides(base, ours, theirs, os.fsdecode(result)):
+            if not code and keeps_both_sides(base, ours, theirs, os.fsdecode(result)):
                 blob = git.read_output(plan.source.path, "hash-object", "-w", "--stdin", stdin_data=result)
                 files[lock.path] = mechanical.PLAIN_FILE + blob
                 break
@@ -56,7 +64,7 @@ def _list_drafts(base: str, ours: str, theirs: str) -> Iterator[str]:
     """Yield texts with the versions of both sides, for the tool to start from. From one side alone it would upgrade."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
-    if by_package := lock_files.merge_package_tables(base, ours, theirs):
+    if by_package := merge_package_tables(base, ours, theirs):
         yield by_package
         return
     with TemporaryDirectory(prefix="sot-lock-") as folder:
@@ -66,3 +74,34 @@ def _list_drafts(base: str, ours: str, theirs: str) -> Iterator[str]:
         for style in ("--diff3", "--no-diff3", "--union"):  # npm, pnpm and Yarn read conflict markers
             args = ("-c", "merge.conflictStyle=merge", "merge-file", "-p", style, "ours", "base", "theirs")
             yield os.fsdecode(git.run(folder, *args).out)
+
+
+def merge_package_tables(base: str, ours: str, theirs: str) -> str:
+    """Merge a lock file package by package, if its tool reads no conflict markers. "" for another format.
+
+    Where both sides changed a package, as with the project's own, the target's version is left for the tool to update.
+    """
+    layout = next((layout for mark, *layout in _FORMATS if mark in ours + theirs), None)
+    if layout is None:
+        return ""
+    (_, old, _), (head, merged, tail), (_, branch, _) = (_split_tables(text, *layout) for text in (base, ours, theirs))
+    for key in [*old, *branch]:
+        if merged.get(key) == old.get(key):
+            merged[key] = branch.get(key, "")
+    return head + "".join(layout[0] + table for table in merged.values() if table) + tail
+
+
+def _split_tables(text: str, separator: str, identity: str) -> tuple[str, dict[tuple[str, ...], str], str]:
+    packages, metadata, tail = text.partition("\n[metadata]\n")
+    head, *tables = packages.split(separator)
+    return head, {tuple(re.findall(identity, table)): table for table in tables}, metadata + tail
+
+
+def keeps_both_sides(base: str, ours: str, theirs: str, result: str) -> bool:
+    """Return whether a regenerated lock file has every version that a side chose, and none that neither has."""
+    old, target, branch, new = map(_list_pins, (base, ours, theirs, result))
+    return (target | branch) - old <= new <= target | branch and not re.search(r"(?m)^(?:<{7}|>{7})", result)
+
+
+def _list_pins(text: str) -> set[str]:
+    return {line.strip().rstrip(",") for line in text.split("\n") if _PIN.search(line)}

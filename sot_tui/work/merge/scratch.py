@@ -9,6 +9,7 @@ repository's merge lock.
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 from functools import cached_property
 
@@ -17,7 +18,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files, project
-from sot_tui.work.merge import hooks, inspection, locking, sparse
+from sot_tui.work.merge import hooks, inspection, locking
 from sot_tui.work.merge.context import run_cancellable_command
 from sot_tui.work.working_copy import disposable
 from sot_tui.work.working_copy.environment import describe_working_copy
@@ -58,6 +59,7 @@ auto = false
 """
 _NO_DOWNLOADS = {"GIT_LFS_SKIP_SMUDGE": "1"}
 _SESSION_PREFIXES = ("SOT_SESSION", "SOT_WORKSPACE", "SOT_COMM_SELF_FILE", "SOT_COMM_NAME", "GIT_REFLOG_ACTION")
+PATTERNS_FILE = "info/sparse-checkout"
 
 
 class ScratchWorktree:
@@ -76,7 +78,7 @@ class ScratchWorktree:
         self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
         self.working_copy = describe_working_copy(plan.repo, self.path, self._git_folder)
         self._environ = _remove_agent_variables(project.environ_without_git_repo_variables())
-        self._sparse_patterns = sparse.build_patterns(plan, others)
+        self._sparse_patterns = build_patterns(plan, others)
         self.is_new = not os.path.isdir(self.path)
         """Whether nothing is left in it from earlier merges."""
 
@@ -92,7 +94,7 @@ class ScratchWorktree:
         """
         try:
             previous = git.read_output_or_empty(self.path, *self._build_git_location_options(), "rev-parse", "HEAD")
-            patterns = sparse.read_patterns(self._git_folder)
+            patterns = read_patterns(self._git_folder)
             if patterns and not self._sparse_patterns:
                 self.recreate()
             self._recreate_git_folder()
@@ -266,7 +268,7 @@ class ScratchWorktree:
             if os.path.exists(f"{plan.common}/{name}"):
                 os.symlink(f"{plan.common}/{name}", f"{folder}/{name}")
         if self._sparse_patterns:
-            _write_file(f"{folder}/{sparse.PATTERNS_FILE}", self._sparse_patterns)
+            _write_file(f"{folder}/{PATTERNS_FILE}", self._sparse_patterns)
         with suppress(FileNotFoundError), open(f"{plan.common}/shallow", encoding="ascii") as shallow:
             _write_file(f"{folder}/shallow", shallow.read())
         hooks.write_hook_wrappers(self.hooks_folder, plan.hooks)
@@ -363,3 +365,29 @@ def _write_file(path: str, text: str) -> None:
 
 def _quote_config_value(value: str) -> str:
     return '"' + value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n") + '"'
+
+
+def read_patterns(git_folder: str) -> str:
+    try:
+        with open(f"{git_folder}/{PATTERNS_FILE}", "rb") as file:
+            return os.fsdecode(file.read())
+    except FileNotFoundError:
+        return ""
+
+
+def build_patterns(plan: MergePlan, others: Sequence[MergePlan]) -> str:
+    """Return the user's patterns, with the folders that the agents added and every file that they changed.
+
+    Returns "" for all files: if the user's checkout has them, or an agent's does and none needs to be fetched.
+    """
+    if not plan.is_enabled("core.sparsecheckout") or not (own := read_patterns(git.find_git_folder(plan.checkout))):
+        return ""
+    is_partial = any(key.endswith((".promisor", ".partialclone")) for key in plan.config)
+    added: set[str] = set()
+    for item in (plan, *others):
+        if not (lines := read_patterns(item.work_tree.git_folder).splitlines()) and not is_partial:
+            return ""
+        added |= {line for line in lines if line.startswith("/") and line != "/*" and f"!{line}*/" not in lines}
+        names = (*(change.name for change in item.changes), *item.uncommitted_files)
+        added |= {"/" + re.sub(r"[][*?\\ ]", r"\\\g<0>", name).replace("\n", "?") for name in names}
+    return "\n".join((*own.splitlines(), *sorted(added - set(own.splitlines())), ""))

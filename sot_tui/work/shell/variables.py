@@ -1,4 +1,4 @@
-"""Finds the variables that the user's shell has in a folder (docs/internals/terminals.md).
+"""Finds the variables that the user's shell has in a folder, and what they lack (docs/internals/terminals.md).
 
 Start-up files would overwrite what the user has set by hand. So a shell in the caller's folder is compared with one in
 the project's, after its hooks for a new folder and prompt. Only the difference is applied to the caller's variables.
@@ -7,18 +7,28 @@ the project's, after its hooks for a new folder and prompt. Only the difference 
 from __future__ import annotations
 
 import os
+import re
 import time
+from contextlib import suppress
 from itertools import takewhile
 
 from sot_tui.agents import catalog
-from sot_tui.base import paths, processes
+from sot_tui.base import paths, processes, runner
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import project_environment
 from sot_tui.work.shell import running
-from sot_tui.work.shell.running import COMMANDS_VARIABLE, END, PART, PRINT_ENVIRONMENT, SHELL_VARIABLE, UserShell
+from sot_tui.work.shell.running import (
+    COMMANDS_VARIABLE,
+    END,
+    PART,
+    PRINT_ENVIRONMENT,
+    SHELL_VARIABLE,
+    TIME_LIMIT_SECS,
+    UserShell,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
 NOTES_VARIABLE = "_SOT_SHELL_NOTES"
 """What to tell the user before a command of the project runs."""
@@ -27,6 +37,8 @@ NEW_VARIABLE = "_SOT_SHELL_IS_NEW"
 LOCATION_VARIABLES = frozenset({"HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"})
 """These variables and `SOT_*` locate our files, so an agent must have the same values as its daemon."""
 _KEY_AGENT_VARIABLES = ("SSH_AUTH_SOCK", "SSH_AGENT_PID")
+_NODE_FILES = (".nvmrc", ".node-version")
+_VERSION_FILES = (*_NODE_FILES, ".tool-versions", ".ruby-version", ".python-version", "mise.toml", ".mise.toml")
 
 
 class ShellVariables(NamedTuple):
@@ -118,3 +130,33 @@ def _merge_paths(own: list[str], base: list[str], new: list[str]) -> str:
     kept = [entry for entry in own if entry in new or entry not in base]
     preferred = set(takewhile(lambda entry: entry not in {"/usr/bin", "/bin"}, new))
     return ":".join(dict.fromkeys((*(entry for entry in added if entry in preferred), *kept, *added)))
+
+
+def ask_for_other_versions(folder: str, original: str) -> bool:
+    """Return whether a worktree's folder names other versions of tools than the same folder in the main checkout."""
+    return any(_read(f"{folder}/{name}") not in {"", _read(f"{original}/{name}")} for name in _VERSION_FILES)
+
+
+def is_envrc_allowed(environ: Mapping[str, str], folder: str) -> bool:
+    status = runner.run_and_capture_stdout(("direnv", "status"), TIME_LIMIT_SECS, env=environ, cwd=folder)
+    return bool(re.search(r"^Found RC allowed (?:true|0)$", status, re.MULTILINE))
+
+
+def list_unmet_wishes(environ: Mapping[str, str], folder: str, top: str) -> Iterator[str]:
+    """`environ` is what the shell has for `folder`, which is in the checkout `top`."""
+    if (envrc := environ.get("DIRENV_DIR", "").removeprefix("-")) and not is_envrc_allowed(environ, envrc):
+        yield f"{envrc}/.envrc is not loaded until you run direnv allow there"
+    files = ((name, _read(f"{place}/{name}")) for place in (folder, top) for name in _NODE_FILES)
+    name, wanted = next(((name, text.split()[0].removeprefix("v")) for name, text in files if text), ("", ""))
+    if re.fullmatch(r"\d+(?:\.\d+){0,2}", wanted):  # only nvm knows what `lts/*` means
+        node = runner.run_and_capture_stdout(("node", "--version"), TIME_LIMIT_SECS, env=environ, cwd=environ["PWD"])
+        if not f"{node}.".startswith(f"v{wanted}."):
+            yield f"{name} asks for Node {wanted}, but your shell has {node or 'none'} in this project"
+
+
+def _read(path: str) -> str:
+    with suppress(OSError):
+        if os.path.isfile(path):
+            with open(path, encoding="utf-8-sig", errors="replace") as file:
+                return file.read(1 << 16).strip()
+    return ""

@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project_environment, worktrees
 from sot_tui.work.project_environment import find_checkout_above, holds_home
-from sot_tui.work.shell import variables, versions
+from sot_tui.work.shell import variables
 from sot_tui.work.working_copy import ports, python_environments
 from sot_tui.work.working_copy.python_startup import sitecustomize
 
@@ -58,21 +58,21 @@ class WorkingCopy(NamedTuple):
         Pass it to `shell.commands.prepare_command`. Raises OSError or RefusedError.
         """
         found = self.read_shell(environ, self.top)
-        notes = (*found.notes, *versions.list_unmet_wishes(found.environ, self.top, self.top))
+        notes = (*found.notes, *variables.list_unmet_wishes(found.environ, self.top, self.top))
         return self.adapt_environment(found.environ) | ({variables.NOTES_VARIABLE: "\n".join(notes)} if notes else {})
 
     def read_shell(self, environ: Mapping[str, str], folder: str, program: str = "") -> variables.ShellVariables:
         """Ask the shell in the main checkout, since direnv and mise trust folders by their path."""
         root, source = self.main or self.top, (self.main or self.top) + folder.removeprefix(self.top)
         has_envrc = any(os.path.exists(f"{place}/.envrc") for place in (folder, self.top))
-        if has_envrc and versions.is_envrc_allowed(environ, folder):
+        if has_envrc and variables.is_envrc_allowed(environ, folder):
             root, source = self.top, folder
         is_related = sitecustomize.is_inside(environ.get("PWD", ""), self.top) or self._find_environment_to_borrow(
             environ
         )
         source = source if os.path.isdir(source) else root
         found = variables.read_shell_variables(environ, source, "" if is_related else root, program)
-        if not found.notes and versions.ask_for_other_versions(folder, source):
+        if not found.notes and variables.ask_for_other_versions(folder, source):
             known, own = found.environ["PATH"].split(":"), variables.read_shell_variables(found.environ, folder, "")
             _prepend(found.environ, "PATH", *(entry for entry in own.environ["PATH"].split(":") if entry not in known))
         return found

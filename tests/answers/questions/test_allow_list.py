@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.fleet.values import PendingAgentRequest
-from sot_tui.notify.phone import risk, shell_syntax
+from sot_tui.notify.phone import harmless_commands, risk
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 from sot_tui.notify.phone.risk import PhoneApprovalLevel
 from tests.answers.questions import labelled_requests
@@ -218,8 +218,8 @@ def test_screen_when_it_has_hints_or_wraps_then_the_request_alone_decides(projec
 @given(st.text("ab1 '\"\\=~^$`#(){}!,", max_size=12))
 def test_parser_when_it_accepts_one_command_then_shlex_reads_the_same_words(line):
     try:
-        commands = shell_syntax.parse_shell_command(line)
-    except shell_syntax.UnsupportedShellSyntax:
+        commands = harmless_commands.parse_shell_command(line)
+    except harmless_commands.UnsupportedShellSyntax:
         return
     expected = [word.replace("\\$", "$").replace("\\`", "`") for word in shlex.split(line)]
     found = [word.text.replace("\\$", "$").replace("\\`", "`") for words in commands for word in words]

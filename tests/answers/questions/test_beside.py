@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.notify import client, hook, settings
+from sot_tui.notify import hook, settings, socket_lines
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.answers.questions.conftest import read_event_log, start_daemon
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
@@ -53,7 +53,7 @@ def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, 
             hook.parse_notify_hook_payload(json.dumps({**said, "session_id": session}).encode()),
         )
         until(
-            lambda: client.submit_to_notify_daemon(
+            lambda: socket_lines.submit_to_notify_daemon(
                 NotifyRequestFrame(event, "", False),
                 settings.get_notify_socket_path(os.environ),
                 get_current_comm_home().clock,

@@ -9,7 +9,7 @@ from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.notify.decide import BLOCKED, DONE, PushNotification
 from sot_tui.notify.phone import buttons
 from sot_tui.notify.phone.budget import PushRateLimiter
-from sot_tui.notify.phone.envelope import PushTitleAndReplyTopic
+from sot_tui.notify.phone.buttons import PushTitleAndReplyTopic
 from sot_tui.notify.phone.risk import PhoneApprovalLevel, RiskAssessment
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.notify import client, hook, settings
+from sot_tui.notify import hook, settings, socket_lines
 from sot_tui.notify.phone import switch
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from sot_tui.wire import daemon_lock
@@ -64,7 +64,7 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
         )
         path = settings.get_notify_socket_path(os.environ)
         until(
-            lambda: client.submit_to_notify_daemon(
+            lambda: socket_lines.submit_to_notify_daemon(
                 NotifyRequestFrame(event, "", False), path, get_current_comm_home().clock, 60
             )
         )

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sot_tui.agents.sessions.codex_plans import parse_last_plan
+from sot_tui.agents.sessions.codex_files import parse_last_plan
 
 START, END = {"type": "task_started"}, {"type": "task_complete"}
 PLAN = {"type": "item_completed", "item": {"type": "Plan", "text": "# Plan"}}

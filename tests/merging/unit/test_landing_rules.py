@@ -5,8 +5,8 @@ from itertools import combinations
 import pytest
 
 from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
-from sot_tui.work.conflicts import lock_files
 from sot_tui.work.conflicts.send_back import StayingTask, chain_tasks
+from sot_tui.work.merge import relocking
 from sot_tui.work.merge.landing import find_first_failure
 from sot_tui.work.merge.messages import add_task
 
@@ -78,10 +78,10 @@ def toml(**versions):
 
 def test_lock_file_when_its_tool_upgrades_or_loses_a_version_then_it_is_refused():
     sides = toml(a="1.0", z="9.0"), toml(a="1.0", b="2.0", z="9.0"), toml(a="1.1", c="3.0")
-    merged = lock_files.merge_package_tables(*sides)
+    merged = relocking.merge_package_tables(*sides)
     assert merged == toml(b="2.0", a="1.1", c="3.0")
     results = (merged, merged.replace("3.0", "3.1"), merged.replace("1.1", "1.0"), f"<<<<<<< ours\n{merged}")
-    assert [lock_files.keeps_both_sides(*sides, result) for result in results] == [True, False, False, False]
+    assert [relocking.keeps_both_sides(*sides, result) for result in results] == [True, False, False, False]
 
 
 def test_message_when_the_task_says_more_than_the_subject_then_the_body_has_it_without_controls():

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.notify import proxies, sender
+from sot_tui.notify import sender
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 from sot_tui.notify.sender import PushSender
@@ -69,7 +69,7 @@ def test_push_when_https_goes_through_a_proxy_then_that_sees_neither_topic_nor_t
 )
 def test_proxy_when_a_host_is_exempt_then_none(host, exempt, direct):
     assert (
-        proxies.find_proxy_for_url(urlsplit(f"https://{host}/t"), {"ALL_PROXY": "p:1", "no_proxy": exempt}) is None
+        sender.find_proxy_for_url(urlsplit(f"https://{host}/t"), {"ALL_PROXY": "p:1", "no_proxy": exempt}) is None
     ) == direct
 
 

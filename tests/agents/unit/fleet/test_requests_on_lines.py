@@ -5,9 +5,10 @@ import json
 import pytest
 
 from sot_tui.agents.report import BLOCKED, StatusReport
-from sot_tui.agents.sessions import claude_files, claude_subagents
+from sot_tui.agents.sessions import claude_files
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import CachedFileReader, Session, parse_timestamp
+from sot_tui.agents.transcripts import claude_records
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import needs, session_matching
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -51,7 +52,7 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
     def is_settled_after(second, **part):
         with log.open("a") as file:
             print(json.dumps({"timestamp": f"2026-01-01T00:00:{second}Z", "message": {"content": [part]}}), file=file)
-        return claude_subagents.has_requested_tool_call_finished(
+        return claude_records.has_requested_tool_call_finished(
             CachedFileReader(Disk()), event, parse_timestamp("2026-01-01T00:00:20Z")
         )
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
+from sot_tui.agents.sessions import claude_transcripts, codex_files, copilot_files
 from sot_tui.agents.sessions.inferred_sessions import (
     InferredSessionReader,
     InteractiveAgentProcess,
@@ -17,13 +18,13 @@ from sot_tui.agents.sessions.inferred_sessions import (
     match_conversations_to_processes,
 )
 from sot_tui.agents.sessions.session import READ_BYTES, CachedFileReader
-from sot_tui.agents.transcripts.summaries import claude_log, codex_log, copilot_log, gemini_log, pi_log, wording
+from sot_tui.agents.transcripts.summaries import gemini_log, pi_log, wording
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower, summarise_records
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import get_current_comm_home
 
 RECORDED = Path(__file__).parents[3] / "data" / "conversations"
-LOGS = [claude_log, codex_log, copilot_log, gemini_log, pi_log]
+LOGS = [claude_transcripts, codex_files, copilot_files, gemini_log, pi_log]
 
 
 class CountingDisk(Disk):
@@ -54,7 +55,7 @@ def call(command):
     return {"type": "assistant", "message": {"content": [block]}}
 
 
-@pytest.mark.parametrize(("name", "log"), [("claude-2.1.358", claude_log), ("codex-0.177.3", codex_log)])
+@pytest.mark.parametrize(("name", "log"), [("claude-2.1.358", claude_transcripts), ("codex-0.177.3", codex_files)])
 def test_recorded_log_when_it_grows_in_any_pieces_then_each_step_is_told(tmp_path, name, log):
     data, path, follower = (RECORDED / f"{name}.jsonl").read_bytes(), tmp_path / "log", TranscriptFollower(Disk())
     activities = set()
@@ -81,14 +82,14 @@ def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_append
         file.write(lines(prompt("Limit by key")))
         file.seek(100 << 20)
         file.write(b"\n" + lines(prompt("And anonymous calls?"), answer("They share a bucket.")))
-    summary = follower.read_summary(str(path), claude_log.FORMAT)
+    summary = follower.read_summary(str(path), claude_transcripts.FORMAT)
     assert (summary.name_or_first_prompt, summary.answer) == ("Limit by key", "They share a bucket.")
     assert disk.count < READ_BYTES
     disk.count = 0
-    assert (follower.read_summary(str(path), claude_log.FORMAT), disk.count) == (summary, 0)
+    assert (follower.read_summary(str(path), claude_transcripts.FORMAT), disk.count) == (summary, 0)
     with path.open("ab") as file:
         file.write(lines(prompt("Test it"), call("pytest -q")))
-    summary = follower.read_summary(str(path), claude_log.FORMAT)
+    summary = follower.read_summary(str(path), claude_transcripts.FORMAT)
     assert (summary.name_or_first_prompt, summary.current_activity_text, summary.answer) == (
         "Limit by key",
         "Running pytest -q",
@@ -100,16 +101,16 @@ def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_append
 def test_log_when_long_records_surround_prompt_and_answer_then_both_are_found(tmp_path):
     path, filler = tmp_path / "log", {"type": "attachment", "content": "x" * 400_000}
     path.write_bytes(lines(filler, prompt("Limit by key"), *[filler] * 5, answer("Done."), filler))
-    summary = TranscriptFollower(Disk()).read_summary(str(path), claude_log.FORMAT)
+    summary = TranscriptFollower(Disk()).read_summary(str(path), claude_transcripts.FORMAT)
     assert (summary.name_or_first_prompt, summary.turn, summary.answer) == ("Limit by key", "done", "Done.")
 
 
 def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
     path, follower = tmp_path / "log", TranscriptFollower(Disk())
     path.write_bytes(lines(prompt("old"), answer("Old.")))
-    follower.read_summary(str(path), claude_log.FORMAT)
+    follower.read_summary(str(path), claude_transcripts.FORMAT)
     path.write_bytes(lines(prompt("a newer conversation"), call("ls")))
-    assert follower.read_summary(str(path), claude_log.FORMAT).name_or_first_prompt == "a newer conversation"
+    assert follower.read_summary(str(path), claude_transcripts.FORMAT).name_or_first_prompt == "a newer conversation"
 
 
 @pytest.mark.parametrize(
@@ -123,8 +124,8 @@ def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
     ],
 )
 def test_claude_record_when_it_is_no_turn_then_the_last_answer_stands(record):
-    before = summarise_records(lines(prompt("go"), answer("Done.")), claude_log.FORMAT)
-    assert summarise_records(lines(record), claude_log.FORMAT, before) == before
+    before = summarise_records(lines(prompt("go"), answer("Done.")), claude_transcripts.FORMAT)
+    assert summarise_records(lines(record), claude_transcripts.FORMAT, before) == before
 
 
 def gemini(status):
@@ -155,12 +156,12 @@ def copilot(kind, **data):
         (pi_log, [pi("error", errorMessage='400 {"error":{"message":"No."}}')], "error", "No."),
         (pi_log, [pi("stop", {"type": "text", "text": "Done."})], "done", "Done."),
         (
-            copilot_log,
+            copilot_files,
             [copilot("assistant.message", content="I will.", toolRequests=[{}]), copilot("assistant.turn_end")],
             "working",
             "I will.",
         ),
-        (copilot_log, [copilot("assistant.message", content="Done.", toolRequests=[])], "done", "Done."),
+        (copilot_files, [copilot("assistant.message", content="Done.", toolRequests=[])], "done", "Done."),
     ],
 )
 def test_other_agents_log_when_read_then_it_tells_the_turn(log, records, turn, words):
