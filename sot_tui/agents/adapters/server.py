@@ -65,6 +65,8 @@ class AgentServer(Protocol):
     def interrupt_turn(self, thread: str) -> bool:
         """Stop the running turn as Esc does, and return whether there was one."""
 
+    def stop_background_commands(self, thread: str) -> None: ...
+
     def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
         """Return whether the message started a recent turn; None if a running turn may still be followed by it."""
 

@@ -8,15 +8,18 @@ import { registerToolHooks } from "./tool_hooks.ts";
 
 const [program] = PATHS;
 const START_TIMEOUT_MS = 10_000;
+const ABORT_TIMEOUT_MS = 2000;
 const REMEMBERED_RESULTS = 64;
 const RESTORED_CHARS = 8000; // a state report must fit the line that the engine reads
 const LISTED_COMMANDS = 1000;
 
 const instance = Math.random().toString(36).slice(2); // tells the engine whose memory `results` is
 const results = new Map();
+const calls = new Set(); // the tool calls under way, as promises of their results
 let token;
 let status = "idle";
 let turnRuns = false;
+let hasBackgroundAgent = false;
 let pending; // the prompt or command that is on its way in
 let commandRuns = false;
 let stopped = false; // the user has pressed Esc, and has sent nothing since
@@ -33,7 +36,9 @@ async function send($, message) {
 }
 
 function currentStatus() {
-  return status === "idle" && (turnRuns || commandRuns || pending) ? "busy" : status;
+  if (status === "waiting") return status;
+  if (turnRuns || commandRuns || pending) return "busy";
+  return hasBackgroundAgent ? "idle" : status; // it keeps the session busy, but not from taking a prompt
 }
 
 function report($) {
@@ -93,8 +98,22 @@ function reportError($, error) {
 // Unlike Esc, this leaves the input box alone, and Claude Code goes on taking our prompts.
 async function interrupt($) {
   if (!turnRuns) return false;
+  const timeout = $.clock.sleep(ABORT_TIMEOUT_MS); // the calls of a background agent go on
+  const aborted = [...calls].map((call) => Promise.race([call, timeout]).catch(() => {}));
   await $.turn.abort({ turnId: turn.turnId });
+  // Esc ends a running command, but an abort only moves it to the background.
+  await Promise.all(aborted.map(async (call) => stopTask($, (await call)?.result?.backgroundTaskId)));
   return true;
+}
+
+async function stopTask($, id) {
+  return Boolean(id) && !(await $.tool.call({ tool: "TaskStop", task_id: id })).deny;
+}
+
+async function findBackgroundAgents($, endedId) {
+  const agents = await $.agent.list().catch(() => []);
+  hasBackgroundAgent = agents.some(({ id, status }) => id !== endedId && ["running", "waiting"].includes(status));
+  report($);
 }
 
 async function clearRestoredPrompt($) {
@@ -122,6 +141,7 @@ async function answer($, id, work) {
 
 async function handle($, { type, id, text }) {
   if (type === "interrupt") return answer($, id, interrupt($));
+  if (type === "stop") return answer($, id, stopTask($, text));
   if (type === "clear") return answer($, id, clearRestoredPrompt($));
   if (type === "commands") return answer($, id, listCommands($));
   if (pending?.id === id) return; // its result follows
@@ -170,6 +190,12 @@ export function register(on) {
     return next(event);
   });
 
+  on("tool.call", { tool: "Bash" }, (_, event, next) => {
+    const call = next(event);
+    calls.add(call);
+    return call.finally(() => calls.delete(call));
+  });
+
   on("session.stop", ($, event, next) => {
     stopped = true;
     if (event.isTurnRunning && turn.text?.length <= RESTORED_CHARS) interrupted = turn.text;
@@ -212,6 +238,7 @@ export function register(on) {
       userBeganTurn = false;
       report($);
     }
+    void findBackgroundAgents($, event.agentId);
     return next(event);
   });
 }

@@ -142,6 +142,9 @@ class CodexClient:
         self.call_method("turn/interrupt", threadId=thread, turnId=turns[0].id)
         return True
 
+    def stop_background_commands(self, thread: str) -> None:
+        self.call_method("thread/backgroundTerminals/clean", threadId=thread)
+
     def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
         state = get_nested_value(self.call_method("thread/read", threadId=thread), "thread")
         if any(turn.message_id == message_id for turn in self._fetch_turns(state)):

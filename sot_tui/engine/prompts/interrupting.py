@@ -10,6 +10,7 @@ from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.prompts.plugin_route import PluginRoute
 from sot_tui.engine.prompts.queues import hold_after_interrupt
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.server_route import ServerRoute
@@ -23,7 +24,6 @@ from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.plugin_route import PluginRoute
     from sot_tui.engine.prompts.queues import PromptQueueStore
     from sot_tui.fleet.agent_view import AgentView
 
@@ -53,7 +53,25 @@ class TurnInterrupter:
         finally:
             self._stopping.discard(agent.id)
         sentence = f"Stopped {name}" if stopped else f"{name} has no turn to stop"
+        if going_on := self._describe_background_work(agent):
+            sentence += f". Still running in the background: {going_on}"
         return sentence + (". Its queue is paused" if agent.queue_key in queues.queues else "")
+
+    async def stop_background_work(self, agent: AgentView) -> None:
+        """End the sub-agents and background commands that outlive a stopped turn. Raises RefusedError."""
+        agent = get_roster(self._core.fleet).refresh(agent)
+        route = self._choose_route(agent)
+        if isinstance(route, PluginRoute):
+            await asyncio.gather(*(route.stop_task(part.id) for part in agent.evidence.report.parts))
+        elif isinstance(route, ServerRoute):
+            await route.stop_background_commands()
+
+    def _describe_background_work(self, before: AgentView) -> str:
+        """Leave out a command that the stop itself has moved to the background and ended, which may still show."""
+        earlier = {part.id for part in before.evidence.best_status_report.parts if part.command}
+        parts = get_roster(self._core.fleet).refresh(before).evidence.best_status_report.parts
+        left = [part for part in parts if not part.command or part.id in earlier]
+        return ", ".join("a command" if part.command else "a sub-agent" for part in left)
 
     async def _stop_turn(self, agent: AgentView, queues: PromptQueueStore) -> bool:
         route, key = self._choose_route(agent), agent.queue_key

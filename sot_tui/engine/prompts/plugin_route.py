@@ -81,6 +81,10 @@ class PluginRoute:
             raise RefusedError("Claude Code refused, and sot-tui doctor says why; press Esc in its terminal")
         return result.status is DeliveryStatus.DELIVERED
 
+    async def stop_task(self, task_id: str) -> None:
+        """End a sub-agent or a background command. An older plugin does nothing."""
+        await self._send_to_plugin_and_await_result({"type": "stop", "id": os.urandom(8).hex(), "text": task_id})
+
     async def take_restored_prompt(self) -> str:
         """Empty the input box if it holds just the prompt that Esc put back there, and return that prompt."""
         if not (text := get_nested_text(self.state, "interrupted") and self.state["interrupted"]):

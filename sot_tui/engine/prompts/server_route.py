@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
@@ -78,6 +79,10 @@ class ServerRoute:
             return await self._call_server(lambda server: server.interrupt_turn(self._thread))
         except OSError as error:
             raise RefusedError(_NO_SERVER) from error
+
+    async def stop_background_commands(self) -> None:
+        with suppress(OSError):  # they have ended with the server
+            await self._call_server(lambda server: server.stop_background_commands(self._thread))
 
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult | None:
         """Find out whether an interrupted delivery succeeded, by looking for the prompt in the Codex conversation.

@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 from tests.support.machine import until
-from tests.system.live.fake_api import CUT, FAILING_PROMPT, OVERLOADED
+from tests.system.live.fake_api import CUT, FAILING_PROMPT, OVERLOADED, ToolCall
 from tests.system.live.prompted_agent import ESC, PromptedAgent
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
@@ -107,6 +107,30 @@ def test_interrupt_lets_the_correction_through_and_holds_older_prompts(machine, 
     one.wait_for_prompt("older")
     assert one.texts() == ["the task", "make one", "the correction", "older"]
     assert not (machine.project / "one").exists()
+
+
+def test_interrupt_ends_claude_codes_command_and_a_correction_passes_its_sub_agent(machine, set_up):
+    one = PromptedAgent(machine, set_up, "claude", "terminal", "--permission-mode default --allowedTools Bash")
+    pid = machine.home / "pid"
+    one.api.calls["the job"] = ToolCall("Bash", {"command": f"echo $$ > {pid}; exec sleep 600"})
+    one.api.calls["delegate"] = ToolCall(
+        "Agent", {"description": "look", "prompt": "the job", "run_in_background": True}
+    )
+
+    def start(text):
+        pid.write_text("")
+        one.prompt(text)
+        return int(until(pid.read_text, one.describe))
+
+    command = start("the job")
+    time.sleep(3)  # only a command that has run for a while is moved to the background
+    assert one.prompt("--interrupt").startswith("Stopped")
+    until(lambda: not os.path.exists(f"/proc/{command}"), one.describe)
+    command = start("delegate")
+    one.terminal.wait_for_text("Waiting for 1 background agent")
+    one.prompt("--interrupt", "the correction")
+    one.wait_for_prompt("the correction")
+    os.kill(command, 0)
 
 
 def test_correction_arrives_when_esc_has_put_the_prompt_back_in_claude_codes_box(machine, set_up):
