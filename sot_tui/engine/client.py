@@ -40,7 +40,6 @@ from sot_tui.engine.rows.terminal_values import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from sot_tui.engine.rows.capsule_client import CapsuleStatus as RowStatus
     from sot_tui.fleet.values import Fleet
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import ScreenSnapshot
@@ -52,16 +51,9 @@ class TerminalViewer(Protocol):
     """A live view of an agent's terminal: its screen and input. Requests raise once the terminal is gone."""
 
     @property
-    def has_ended(self) -> bool:
-        """Return whether the terminal has reported that its process ended."""
-        ...
-
-    @property
     def close_reason(self) -> str:
         """Return why the connection was closed; empty while it is open."""
         ...
-
-    async def fetch_terminal_status(self) -> RowStatus: ...
 
     async def fetch_screen_snapshot(self) -> TerminalSnapshot: ...
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -85,5 +84,5 @@ class CommandContext:
             if handler.rescan:
                 self.core.rescan_requested.set()
         for line in event_log.describe_command_result(command, result, handler.log, self.origin):
-            self.core.apply_event(LogOnlyEvent(*line))
+            self.core.log_event(*line)
         return result

@@ -7,11 +7,11 @@ a copy of its own.
 from __future__ import annotations
 
 import asyncio
-from contextlib import AsyncExitStack
-from functools import cached_property
+from contextlib import AsyncExitStack, contextmanager
+from functools import cached_property, partial
 from inspect import iscoroutinefunction
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, TypeVar, cast
 
 from sot_tui.base.config import SettingsFile
 from sot_tui.comm import registry_lock
@@ -29,12 +29,13 @@ from sot_tui.engine.fleet_events import (
 from sot_tui.engine.turn_events import TurnEvents
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from sot_tui.base.process_proof import ProcessRecord
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 SHUTDOWN_SECS = 3.0
@@ -80,7 +81,7 @@ class EngineCore:
         self._pauses = self._writing = 0
         self.turns = TurnEvents(lambda: self.fleet, home.clock)
         self._listeners: list[Callable[[], None]] = [self.turns.note_fleet_change]
-        self._executors = {name: SingleThreadExecutor(name) for name in _EXECUTORS}
+        self.executors = {name: SingleThreadExecutor(name) for name in _EXECUTORS}
         self.pool = GrowingThreadPool("rows", _POOL_THREADS)
         """For blocking work that needs no order, so that one job waiting for the registry lock delays no other."""
         self._components: dict[object, Any] = {}
@@ -108,7 +109,7 @@ class EngineCore:
 
     async def _close_threads(self) -> None:
         self.pool.close()
-        await asyncio.gather(*(executor.close(SHUTDOWN_SECS) for executor in self._executors.values()))
+        await asyncio.gather(*(executor.close(SHUTDOWN_SECS) for executor in self.executors.values()))
 
     # -- fleet changes -------------------------------------------------------------------------------------------------
 
@@ -116,6 +117,19 @@ class EngineCore:
         """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
+
+    @contextmanager
+    def listening(self, changed: Callable[[], None]) -> Iterator[None]:
+        """Call `changed` after each visible change, until the block ends."""
+        unsubscribe = self.subscribe_to_changes(changed)
+        try:
+            yield
+        finally:
+            unsubscribe()
+
+    def log_event(self, topic: EventTopic, text: str, good: bool = True, at: float | None = None) -> None:
+        """Add a line to the event log. `at` is its time, if that is not now."""
+        self.apply_event(LogOnlyEvent(topic, text, good, at))
 
     def update_fleet(self, **fields: object) -> None:
         """Replace fields of the state snapshot (fleet), and call the listeners if it changed. Mappings are copied."""
@@ -141,12 +155,9 @@ class EngineCore:
 
     # -- blocking work -------------------------------------------------------------------------------------------------
 
-    def get_executor(self, name: str) -> SingleThreadExecutor:
-        return self._executors[name]
-
-    async def run_in_thread(self, executor: str, function: Callable[[], T]) -> T:
+    async def run_in_thread(self, executor: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a blocking function in the worker thread named `executor`, and return its result."""
-        return await self._executors[executor].run(function)
+        return await self.executors[executor].run(partial(function, *args, **kwargs))
 
     async def run_registry_write(self, description: str, function: Callable[[], T]) -> T:
         """Run a registry write in a worker thread.
@@ -179,7 +190,7 @@ class EngineCore:
     def _log_cleared_stale_locks(self, holders: list[ProcessRecord], description: str) -> None:
         for holder in holders:
             message = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {description}"
-            self.apply_event(LogOnlyEvent(EventTopic.LOCK, message))
+            self.log_event(EventTopic.LOCK, message)
 
     async def wait_for_user_registration(self) -> None:
         """Wait until the user's own address has been registered, if that is in progress."""

@@ -13,18 +13,19 @@ import queue
 import threading
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, ParamSpec, Protocol, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 
 class ThreadRunner(Protocol):
     """An async callable that runs a blocking function in a thread."""
 
-    async def __call__(self, function: Callable[[], T]) -> T:
+    async def __call__(self, function: Callable[[], T], /) -> T:
         """Run `function` in a thread and return its result, or raise its exception."""
 
 
@@ -67,9 +68,9 @@ class GrowingThreadPool:
         self._thread_count = 0
         self._in_flight = 0
 
-    async def run(self, function: Callable[[], T]) -> T:
+    async def run(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` in a pool thread and return its result, or raise its exception."""
-        work, future = _make_thread_job(function, self._decrement_unfinished_job_count)
+        work, future = _make_thread_job(partial(function, *args, **kwargs), self._decrement_unfinished_job_count)
         self._in_flight += 1
         if self._in_flight > self._thread_count and self._thread_count < self._limit:
             name = f"sot-{self.name}-{self._thread_count + 1}"

@@ -27,15 +27,13 @@ async def _send_message(context: CommandContext, command: mail.SendMessage) -> C
     await context.core.wait_for_user_registration()
     if answer := mail_questions.parse_quoted_answer(context.core.fleet, command):
         return await context.run_command(answer)
-    return await context.core.run_in_thread(
-        "send", partial(context.get(create_mail_service).send, command.to, command.text)
-    )
+    return await context.core.run_in_thread("send", context.get(create_mail_service).send, command.to, command.text)
 
 
 @command_handler(mail.SendBroadcast, log=EventTopic.MAIL)
 async def _send_broadcast(context: CommandContext, command: mail.SendBroadcast) -> mail.BroadcastResult:
     await context.core.wait_for_user_registration()
-    return await context.core.run_in_thread("send", partial(context.get(create_mail_service).broadcast, command))
+    return await context.core.run_in_thread("send", context.get(create_mail_service).broadcast, command)
 
 
 @command_handler(mail.ReadInbox, rescan=False)
@@ -44,7 +42,7 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
         await context.core.wait_for_user_registration()
     if context.core.fleet.stance is not EngineRole.HOST:  # only the engine that hosts may move a cursor
         command = replace(command, poll=False)
-    page = await context.core.run_in_thread("inbox", partial(context.get(create_mail_service).read_inbox_page, command))
+    page = await context.core.run_in_thread("inbox", context.get(create_mail_service).read_inbox_page, command)
     if (wakes := context.get(TerminalServices).wakes) is not None:
         page = replace(
             page, letters=tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
@@ -72,22 +70,20 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
 
 @command_handler(mail.ReadMessage, rescan=False)
 async def _read_message(context: CommandContext, command: mail.ReadMessage) -> mail.MessageBody:
-    return await context.core.run_in_thread(
-        "inbox", partial(context.get(create_mail_service).read_message_body, command.letter)
-    )
+    return await context.core.run_in_thread("inbox", context.get(create_mail_service).read_message_body, command.letter)
 
 
 @command_handler(mail.SearchMail, rescan=False)
 async def _search_mail(context: CommandContext, command: mail.SearchMail) -> mail.MailSearchResult:
     return await context.core.run_in_thread(
-        "search", partial(search.search_next_mail_chunk, context.home, context.get(open_window_store), command)
+        "search", search.search_next_mail_chunk, context.home, context.get(open_window_store), command
     )
 
 
 @command_handler(mail.MarkMessageBatchRead, log=EventTopic.MAIL)
 async def _advance_inbox_cursor(context: CommandContext, command: mail.MarkMessageBatchRead) -> CommandOutcome:
     return await context.core.run_in_thread(
-        "inbox", partial(context.get(create_mail_service).mark_message_batch_read, command.batch)
+        "inbox", context.get(create_mail_service).mark_message_batch_read, command.batch
     )
 
 
@@ -116,11 +112,9 @@ async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> C
 @command_handler(mail.CreateTempFileForEditor, rescan=False)
 async def _write_editor_file(context: CommandContext, command: mail.CreateTempFileForEditor) -> mail.EditorTempFile:
     if (message := command.letter) is not None:
-        return await context.core.run_in_thread(
-            "desk", partial(context.get(create_mail_service).write_editor_file, message)
-        )
+        return await context.core.run_in_thread("desk", context.get(create_mail_service).write_editor_file, message)
     return await context.core.run_in_thread(
-        "desk", partial(context.get(open_window_store).create_editor_file, command.text.encode("utf-8", "replace"))
+        "desk", context.get(open_window_store).create_editor_file, command.text.encode("utf-8", "replace")
     )
 
 
@@ -129,7 +123,7 @@ async def _read_and_remove_editor_file(
     context: CommandContext, command: mail.ReadAndDeleteEditorFile
 ) -> mail.MessageBody:
     return await context.core.run_in_thread(
-        "desk", partial(context.get(open_window_store).read_and_remove_editor_file, command.sheet)
+        "desk", context.get(open_window_store).read_and_remove_editor_file, command.sheet
     )
 
 

@@ -10,7 +10,6 @@ from sot_tui.engine.client import CommandOrigin, CommandOriginChannel, EventTopi
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
@@ -65,8 +64,8 @@ class NotificationServices:
                 push_target,
                 what=engine_kind,
                 fleet=lambda: self._core.fleet,
-                log_push=lambda message, good: self._core.apply_event(LogOnlyEvent(EventTopic.PUSH, message, good)),
-                log_status=lambda message: self._core.apply_event(LogOnlyEvent(EventTopic.ENGINE, message)),
+                log_push=lambda message, good: self._core.log_event(EventTopic.PUSH, message, good),
+                log_status=lambda message: self._core.log_event(EventTopic.ENGINE, message),
             )
         self._pusher_ready.set()
         return self._pusher
@@ -88,13 +87,8 @@ class NotificationServices:
                     # Keep the decision's own timestamp, so that it can be matched in another engine's log.
                     now = self._home.clock.now()
                     at = None if decision.at is None or decision.at > now else decision.at
-                    self._core.apply_event(
-                        LogOnlyEvent(
-                            EventTopic.PUSH if decision.pushed else EventTopic.UNPUSHED,
-                            decision.message,
-                            decision.good,
-                            at,
-                        )
+                    self._core.log_event(
+                        EventTopic.PUSH if decision.pushed else EventTopic.UNPUSHED, decision.message, decision.good, at
                     )
                 self.following_decisions.set()
                 mark_healthy()
@@ -122,11 +116,8 @@ class NotificationServices:
     async def send_pushes_for_engine_events(self, mark_healthy: Callable[[], None]) -> None:
         """Send push notifications for the events that concern the user and that no agent hook reports."""
         pusher, changed = await self._wait_for_push_service(), asyncio.Event()
-        stop_listening = self._core.subscribe_to_changes(changed.set)
-        try:
+        with self._core.listening(changed.set):
             await pusher.send_pushes_for_engine_events(changed, mark_healthy)
-        finally:
-            stop_listening()
 
 
 add_service("decisions", lambda core, healthy: core.get(NotificationServices).log_push_decisions(healthy), writes=False)

@@ -21,7 +21,6 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
@@ -46,9 +45,7 @@ async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[],
     runner = JobRunner(MAX_CONCURRENT)
 
     def log_result(key: str, variables: dict[str, str], error: str) -> None:
-        core.apply_event(
-            LogOnlyEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error)
-        )
+        core.log_event(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error)
 
     async def run_command(key: str, variables: dict[str, str]) -> None:
         work = partial(

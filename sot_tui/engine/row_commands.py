@@ -69,7 +69,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
         command = completed
     if not command.worktree:
         return await start_terminal(context.core, rows, command)
-    worktree = await context.in_thread(partial(new_row.create_worktree, home, environ, command))
+    worktree = await context.in_thread(new_row.create_worktree, home, environ, command)
     if isinstance(worktree, TerminalRequestRefused):
         return build_refusal_result(worktree)
     log_warnings(context.core, (f"{worktree.path}: {error}" for error in worktree.errors))
@@ -148,7 +148,7 @@ async def _read_agent_screen_on_other_machine(
 async def _list_branches(
     context: CommandContext, command: command_types.ListBranches
 ) -> command_types.BranchSuggestions:
-    return await context.in_thread(partial(new_row.list_branches, context.environ, command.folder))
+    return await context.in_thread(new_row.list_branches, context.environ, command.folder)
 
 
 @command_handler(command_types.ListShellWarnings, rescan=False)

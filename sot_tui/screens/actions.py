@@ -75,12 +75,8 @@ def make_key_bindings_for_context(context: KeyContext, scope: str = "") -> list[
 def _list_key_and_action_pairs(action: UserAction) -> list[tuple[str, str]]:
     """Return the (keys, Textual action string) pairs to bind for an action."""
     if action.takes_key:
-        return [(key, to_action_string_with_key_argument(action, key)) for key in action.keys]
+        return [(key, f"act('{action.name}', '{key}')") for key in action.keys]
     return [(",".join(action.keys), to_textual_action_string(action))]
-
-
-def to_action_string_with_key_argument(action: UserAction, key: str) -> str:
-    return f"act('{action.name}', '{key}')"
 
 
 def format_keys(action: UserAction) -> str:
@@ -145,12 +141,12 @@ def key_label_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
     return format_key(keys[0]) if keys else f'{key_label_for("command_palette", KeyContext.EVERYWHERE)} "{name}"'
 
 
-def format_answer_key(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
+def format_answer_key(default_key: str) -> str:
     """Return the display name of the key that gives an answer, after any rebinding by the user.
 
     `default_key` is the answer's digit, or `enter` for submitting.
     """
     if not default_key.isdecimal():
-        return key_label_for("open", context)
-    keys = _keymap.get_keys(find_action(context, "answer"))
+        return key_label_for("open")
+    keys = _keymap.get_keys(find_action(KeyContext.AGENTS, "answer"))
     return format_key(keys[int(default_key)]) if int(default_key) < len(keys) else default_key

@@ -89,6 +89,15 @@ class BaseScreen(PatchedScreen[T]):
         """Show content in the text widget with this id."""
         self.get_cached_child(name, show.SanitizedTextWidget).set_content(content)
 
+    def set_widget_line(self, name: str, text: str, style: str = "") -> None:
+        """Show one line of untrusted text in the text widget with this id."""
+        self.set_widget_text(name, show.make_sanitized_content(text, style))
+
+    def copy_with_notice(self, text: str, what: str = "") -> None:
+        """Put text on the clipboard and say so. `what` names it; by default, its length does."""
+        self.app.copy_to_clipboard(text)
+        self.window_state.show_success(show.format_clipboard_notice(what or show.pluralize(len(text), "character")))
+
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:
         """Run a job in the background. If it fails, show the error on the message line and keep running."""

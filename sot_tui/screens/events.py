@@ -19,7 +19,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.widgets.filter import FilterLine
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
@@ -111,22 +111,12 @@ class EventsScreen(BaseScreen[None]):
     @on(LineList.Moved, "#events")
     def _show_selected_event_details(self) -> None:
         event = self._selected_event()
-        no_matches = (
-            "Nothing matches. Try any text, kind:mail or !word to exclude. "
-            f"Press {key_label_for('back', KeyContext.EVENTS)} to show all"
-        )
+        text = event.text if event else ""
         if event is None and self._events and self._filter_input_widget.text:
-            self.set_widget_text(
-                "events-detail",
-                show.format_with_hanging_indent("  ", no_matches, self.size.width - 1, 2, _DETAIL_LINES),
-            )
-            return
-        detail = (
-            Content("")
-            if event is None
-            else show.format_with_hanging_indent("  ", event.text, self.size.width - 1, 2, _DETAIL_LINES)
-        )
-        self.set_widget_text("events-detail", detail)
+            back = key_label_for("back", KeyContext.EVENTS)
+            text = f"Nothing matches. Try any text, kind:mail or !word to exclude. Press {back} to show all"
+        detail = show.format_with_hanging_indent("  ", text, self.size.width - 1, 2, _DETAIL_LINES)
+        self.set_widget_text("events-detail", detail if event or text else Content(""))
 
     def _selected_event(self) -> EventLogEntry | None:
         selected = self.get_cached_child("events", LineList).selected_key
@@ -164,9 +154,7 @@ class EventsScreen(BaseScreen[None]):
                 StyledTextSpan(show.fit_to_width(event.what.value, kind) + " ", "count" if not event.good else "dim")
             )
         room = max(0, width - 4 - _TIME_CELLS - 2 - (kind + 1 if kind else 0) - 1)
-        pieces.append(
-            StyledTextSpan(show.fit_to_width(show.sanitize(event.text), room), "" if event.good else "strong")
-        )
+        pieces.append(fit_span(event.text, room, "" if event.good else "strong"))
         return tuple(pieces)
 
     # -- user actions --------------------------------------------------------------------------------------------------
@@ -186,10 +174,7 @@ class EventsScreen(BaseScreen[None]):
     def action_copy(self) -> None:
         event = self._selected_event()
         if event is not None:
-            self.app.copy_to_clipboard(show.sanitize(event.text))
-            self.window_state.show_command_result(
-                CommandOutcome(good=True, sentence=show.format_clipboard_notice("the line"))
-            )
+            self.copy_with_notice(show.sanitize(event.text), "the line")
 
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (("!", "Something failed or was refused."),)

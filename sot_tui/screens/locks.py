@@ -20,7 +20,7 @@ from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
@@ -83,14 +83,11 @@ class LocksScreen(BaseScreen[None]):
         self._show_locks()
 
     def refresh_from_agent_snapshot(self) -> None:
-        """Read the locks again, because the registry lock may have changed."""
+        """Read the locks again. Inbox locks produce no change events, so the clock calls this too."""
         if self.is_open:
             self._fetch_and_show_lock_states()
 
-    def refresh_on_clock_tick(self) -> None:
-        """Read the locks again, because inbox locks produce no change events."""
-        if self.is_open:
-            self._fetch_and_show_lock_states()
+    refresh_on_clock_tick = refresh_from_agent_snapshot
 
     def action_reload(self) -> None:
         self._fetch_and_show_lock_states()
@@ -164,7 +161,7 @@ class LocksScreen(BaseScreen[None]):
         pieces = [
             StyledTextSpan("▌ " if is_selected else "  ", "bar"),
             StyledTextSpan(f"{row.shape} ", row.part),
-            StyledTextSpan(show.fit_to_width(show.sanitize(row.name), name), "strong" if row.part == "error" else ""),
+            fit_span(row.name, name, "strong" if row.part == "error" else ""),
         ]
         if holder:
             pieces.append(StyledTextSpan("  " + show.fit_to_width(show.sanitize(row.holder), holder)))

@@ -283,6 +283,11 @@ class SanitizedTextWidget(Static):
         super().update(content, layout=layout)
 
 
+def make_text_line(text: str, style: str = "", *, id: str | None = None) -> SanitizedTextWidget:  # noqa: A002  (Textual's parameter name)
+    """Return a widget that shows one line of untrusted text."""
+    return SanitizedTextWidget(make_sanitized_content(text, style), id=id)
+
+
 class NonPaintingContainer(Vertical):
     """A container that its children cover completely. It draws nothing itself, so that Textual does not repaint it."""
 

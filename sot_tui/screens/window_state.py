@@ -14,7 +14,7 @@ import operator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
-from sot_tui.engine.client import CommandOutcome, EngineClient, MarkTurnSeen, SnoozeWaitingAgent
+from sot_tui.engine.client import Command, CommandOutcome, EngineClient, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
@@ -390,6 +390,13 @@ class WindowState(_PerMachineState):
         """Show `success_text` on the status line if the command succeeded, and its error message if it failed."""
         self.show_command_result(CommandOutcome(good=True, sentence=success_text) if outcome.good else outcome)
 
+    async def run_and_report(self, command: Command[CommandOutcome], success_text: str = "") -> None:
+        """Run a command and show its result. `success_text` replaces the engine's words for a success."""
+        outcome = await self.client.run_command(command)
+        self.show_command_result(
+            CommandOutcome(good=True, sentence=success_text) if success_text and outcome.good else outcome
+        )
+
     async def wait_until_terminal_listed(self, row: str) -> bool:
         """Wait until a newly started agent terminal (row) is in the list, so that the next key press goes to it."""
         return await self.poll_briefly_until_true(lambda: row in self.fleet.rows)
@@ -423,9 +430,7 @@ class WindowState(_PerMachineState):
             *others, failure = self.fleet.faults
             more = f" · {len(others)} more: {key_label_for('events')} lists them" if others else ""
             advice = _SERVICE_ADVICE.get(failure.duty, "")
-            return CommandOutcome(
-                good=False, sentence=f"{failure.duty}: {failure.sentence}{f' · {advice}' if advice else ''}{more}"
-            )
+            return CommandOutcome.failure(f"{failure.duty}: {failure.sentence}{f' · {advice}' if advice else ''}{more}")
         if self.key_warnings:
             more = f" · {len(self.key_warnings) - 1} more: run sot-tui doctor" * (len(self.key_warnings) > 1)
             return CommandOutcome(good=False, sentence=self.key_warnings[0] + more)

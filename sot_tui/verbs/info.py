@@ -60,7 +60,8 @@ def main(argv: list[str]) -> int:
     if args.has_option("--json"):
         print_json(facts)
     else:
-        write_stdout("".join(sanitize_line(line) + "\n" for line in _format_info(facts)))
+        lines = (f"{label:<{_LABEL_WIDTH}}{value}" if label or value else "" for label, value in _format_info(facts))
+        write_stdout("".join(sanitize_line(line) + "\n" for line in lines))
     return ExitCode.OK
 
 
@@ -230,37 +231,33 @@ def _gather_lock_manager_info(home: CommHome) -> dict[str, Any]:
 
 _LABEL_WIDTH = 26
 """Width of the label column: the longest variable name plus two."""
+_BLANK = ("", "")
 
 
-def _format_info(facts: dict[str, Any]) -> list[str]:
+def _format_info(facts: dict[str, Any]) -> list[tuple[str, str]]:
     versions, mount, manager = facts["versions"], facts["mount"], facts["lock_manager"]
     library_versions = [
         f"{name} {version}" for name, version in versions.items() if name in {"python", "textual"} and version
     ]
     lines = [
-        _format_label_and_value(
-            "version", f"sot-tui {versions['sot-tui'] or '(not installed)'}, sot-comm protocol v{PROTOCOL_VERSION}"
-        ),
-        _format_label_and_value("", ", ".join(library_versions)),
-        _format_label_and_value("machine", facts["host"] or f"none: {facts['host_fault']}"),
-        _format_label_and_value("you", f"agents write to you at @{facts['operator']}" if facts["operator"] else "none"),
-        "",
+        ("version", f"sot-tui {versions['sot-tui'] or '(not installed)'}, sot-comm protocol v{PROTOCOL_VERSION}"),
+        ("", ", ".join(library_versions)),
+        ("machine", facts["host"] or f"none: {facts['host_fault']}"),
+        ("you", f"agents write to you at @{facts['operator']}" if facts["operator"] else "none"),
+        _BLANK,
     ]
     lines += [
-        _format_label_and_value(
-            _PATH_LABELS.get(item["name"], item["name"]), item["path"] + _EXISTENCE_NOTES[item["there"]]
-        )
+        (_PATH_LABELS.get(item["name"], item["name"]), item["path"] + _EXISTENCE_NOTES[item["there"]])
         for item in facts["paths"]
     ]
-    lines.append("")
+    lines.append(_BLANK)
     lines += [
-        _format_label_and_value(item["key"], f"{_format_setting_value(item['value'])}  ({item['source']})")
-        for item in facts["settings"]
+        (item["key"], f"{_format_setting_value(item['value'])}  ({item['source']})") for item in facts["settings"]
     ]
-    lines.append("")
+    lines.append(_BLANK)
     for item in facts["variables"]:
         description = item["fault"] or f"{item['value']:g} s  ({item['source']}; {item['help']})"
-        lines.append(_format_label_and_value(item["name"], description))
+        lines.append((item["name"], description))
     file_system = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "unknown"
     fresh = "reads are up to date" if mount["fresh_reads"] else "reads may be out of date"
     record = manager["recorded"] or (f"could not be read: {manager['fault']}" if manager["fault"] else "none")
@@ -273,62 +270,54 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
     role = daemon_checks.format_machine_role(machines["role"] or "")
     state = f"{script_facts['state']}{': ' + script_facts['fault'] if script_facts['fault'] else ''}"
     lines += [
-        "",
-        _format_label_and_value("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
-        _format_label_and_value("socket", routes["socket"] or "none"),
-        _format_label_and_value("background service", routes["daemon"] or "not running"),
-        _format_label_and_value("hub", routes["relay"] or "none"),
-        *(_format_label_and_value("", note) for note in routes["notes"]),
+        _BLANK,
+        ("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
+        ("socket", routes["socket"] or "none"),
+        ("background service", routes["daemon"] or "not running"),
+        ("hub", routes["relay"] or "none"),
+        *(("", note) for note in routes["notes"]),
         *_format_machine_links(facts["links"]),
-        _format_label_and_value(
+        (
             "scripts",
             f"{state}{', ' + script_facts['version'] if script_facts['version'] else ''}, in {script_facts['folder']}",
         ),
         *(
-            _format_label_and_value("", name)
+            ("", name)
             for name in script_facts["names"]
             if script_facts["state"] != scripts.ScriptsInstallState.MISSING.value
         ),
     ]
-    lines += ["", *_format_notifier_status(facts["notifier"])]
+    lines += [_BLANK, *_format_notifier_status(facts["notifier"])]
     lines += [
-        "",
-        _format_label_and_value("file system", f"{file_system}; {fresh}"),
-        _format_label_and_value("file locks here", manager["here"]),
-        _format_label_and_value(
-            "file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")
-        ),
-        _format_label_and_value("", delivery),
+        _BLANK,
+        ("file system", f"{file_system}; {fresh}"),
+        ("file locks here", manager["here"]),
+        ("file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")),
+        ("", delivery),
     ]
     return lines
 
 
-def _format_machine_links(links: dict[str, Any] | None) -> list[str]:
+def _format_machine_links(links: dict[str, Any] | None) -> list[tuple[str, str]]:
     if links is None:
         return []
     link_state, hub = links["standing"], links["to"]
     if link_state is None:
-        return [
-            _format_label_and_value(
-                "link" if hub else "links", links["fault"] or "none: the background service is not running"
-            )
-        ]
+        return [("link" if hub else "links", links["fault"] or "none: the background service is not running")]
     if not hub:
         missing = f"; not linked: {', '.join(link_state['missing'])}" if link_state["missing"] else ""
-        return [_format_label_and_value("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
+        return [("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
     age = format_age(link_state["since_s"])
     if link_state["up"]:
-        return [_format_label_and_value("link", f"connected to {link_state['hub']} for {age}")]
+        return [("link", f"connected to {link_state['hub']} for {age}")]
     if not link_state["hub"]:
-        return [
-            _format_label_and_value("link", f"none: the background service started before {hub} was set as the hub")
-        ]
+        return [("link", f"none: the background service started before {hub} was set as the hub")]
     retry = f"next try in {link_state['next_try_s']} s" if link_state["next_try_s"] else "trying now"
     why = f"{link_state['why']}; " if link_state["why"] else ""
-    return [_format_label_and_value("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
+    return [("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
 
 
-def _format_notifier_status(notifier: dict[str, Any]) -> list[str]:
+def _format_notifier_status(notifier: dict[str, Any]) -> list[tuple[str, str]]:
     server, last, held = notifier["served_by"], notifier["last"], notifier["held"]
     sender = "switched off ($STEWARD_NTFY_DISABLED)" if notifier["disabled"] else "off: no topic is configured"
     hours = (
@@ -336,23 +325,21 @@ def _format_notifier_status(notifier: dict[str, Any]) -> list[str]:
     )
     held_note = "the held notifications cannot be read" if held is None else f"{held} held back" if held else ""
     return [
-        _format_label_and_value("phone notifications", "on" if notifier["sender"] else sender),
-        _format_label_and_value("notification socket", notifier["socket"]),
-        _format_label_and_value(
-            "served by", f"the {name_process(server['what'])} (pid {server['pid']})" if server else "nothing"
-        ),
+        ("phone notifications", "on" if notifier["sender"] else sender),
+        ("notification socket", notifier["socket"]),
+        ("served by", f"the {name_process(server['what'])} (pid {server['pid']})" if server else "nothing"),
         *(
-            _format_label_and_value(
+            (
                 "" if index else "senders",
-                f"the {name_process(process['what'])} (pid {process['pid']}) "
-                f"{_SENDER_DESCRIPTIONS[process['sends']]}{_format_process_settings_suffix(process)}",
+                (
+                    f"the {name_process(process['what'])} (pid {process['pid']}) "
+                    f"{_SENDER_DESCRIPTIONS[process['sends']]}{_format_process_settings_suffix(process)}"
+                ),
             )
             for index, process in enumerate(notifier["serving"])
         ),
-        _format_label_and_value("quiet hours", f"{hours}; {held_note}" if held_note else hours),
-        _format_label_and_value(
-            "last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"
-        ),
+        ("quiet hours", f"{hours}; {held_note}" if held_note else hours),
+        ("last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
     ]
 
 
@@ -384,10 +371,6 @@ _PATH_LABELS = {
     "events": "event log",
     "set aside": "snoozed agents",
 }
-
-
-def _format_label_and_value(name: str, value: str) -> str:
-    return f"{name:<{_LABEL_WIDTH}}{value}"
 
 
 def _format_setting_value(value: object) -> str:

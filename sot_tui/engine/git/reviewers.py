@@ -23,7 +23,6 @@ from sot_tui.base.json_values import encode_value
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.git import reviewer_start
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.jobs.runner import JobRunner
@@ -177,7 +176,7 @@ class ReviewerService:
                 self._core.update_fleet(reviews={**self._core.fleet.reviews, folder: review})
         agent = self._find_author(folder)
         name = labels.display_name(self._core.fleet, agent) if agent else os.path.basename(folder)
-        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{name}: {review.describe()}", good=not review.error))
+        self._core.log_event(EventTopic.NOTICE, f"{name}: {review.describe()}", good=not review.error)
 
     async def _run_worker(self, folder: str) -> ReviewResult:
         rows, agent = await self._core.get(TerminalServices).wait_for_rows(), self._find_author(folder)

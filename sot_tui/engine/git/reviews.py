@@ -16,7 +16,6 @@ from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLin
 from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.window_state_store import open_window_store
@@ -97,7 +96,7 @@ class ReviewService:
         return await self._run_git(read_blob_line_range)
 
     async def _run_git(self, function: Callable[[], T]) -> T:
-        return await self._git.pool.run(partial(_call_with_errors_as_refusals, function))
+        return await self._git.pool.run(_call_with_errors_as_refusals, function)
 
     # -- comments and marks --------------------------------------------------------------------------------------------
 
@@ -163,13 +162,13 @@ class ReviewService:
             if unsent:
                 slot = f"{UNSENT_PROMPT}review-{unsent[0].id}"
                 draft = SavedDraft(slot, "", format_comments(unsent), f"Comments on {name}", "its worktree was removed")
-                if error := await self._core.run_in_thread("desk", partial(self._drafts.save_draft, draft)):
+                if error := await self._core.run_in_thread("desk", self._drafts.save_draft, draft):
                     raise RefusedError(f"the unsent comments on the earlier {name} could not be saved: {error}")
             await self._run_in_store_thread(store.delete_review)
         if unsent:
             comments = f"{len(unsent)} unsent comments are" if len(unsent) > 1 else "1 unsent comment is"
             notice = f"The worktree {name} was removed. {comments} now a draft; u in the list shows it"
-            self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, notice))
+            self._core.log_event(EventTopic.NOTICE, notice)
 
 
 def _call_with_errors_as_refusals(function: Callable[[], T]) -> T:

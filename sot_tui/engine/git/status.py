@@ -7,7 +7,6 @@ selects it. The selected folder never waits for the others. While no dashboard i
 from __future__ import annotations
 
 import asyncio
-from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -116,9 +115,8 @@ class GitStatusService:
     async def _follow_agent_folders(self, mark_healthy: Callable[[], None]) -> None:
         """Read each new folder of an agent and forget those that are left, until the last dashboard closes."""
         changed = self._agents_changed
-        stop_listening = self._core.subscribe_to_changes(changed.set)
         changed.set()
-        try:
+        with self._core.listening(changed.set):
             while await changed.wait():
                 await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._core.fleet.agents) / _MANY_FOLDERS)))
                 changed.clear()
@@ -126,8 +124,6 @@ class GitStatusService:
                     return
                 self._update_folders()
                 mark_healthy()
-        finally:
-            stop_listening()
 
     async def _refresh_after_turns(self) -> None:
         with self._core.turns.listen(Turn.STIRRED) as events:
@@ -162,7 +158,7 @@ class GitStatusService:
             if self._unpublished:
                 self._publish_statuses()
             if snapshots := {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}:
-                for folder in await self.pool.run(partial(_list_folders_with_outdated_status, snapshots)):
+                for folder in await self.pool.run(_list_folders_with_outdated_status, snapshots):
                     if self.snapshots.get(folder) is snapshots[folder]:
                         self.request_refresh(folder)
 
@@ -186,7 +182,7 @@ class GitStatusService:
     async def _read_folder_status(self, folder: str) -> None:
         self._pending_folders.pop(folder, None)
         if folder in self._folders and self.watched.is_set():
-            self.store_and_publish_git_status(folder, await self.pool.run(partial(changes.read_git_snapshot, folder)))
+            self.store_and_publish_git_status(folder, await self.pool.run(changes.read_git_snapshot, folder))
 
     def store_and_publish_git_status(self, folder: str, snapshot: GitSnapshot) -> None:
         """Publish a folder's git state, unless a newer state is already known or no agent works in the folder."""
@@ -248,7 +244,7 @@ class GitStatusService:
         busy = {snapshots[folder].work_tree.top for folder in mid_turn & snapshots.keys()}
         newest_last = sorted(snapshots.values(), key=lambda snapshot: snapshot.at)
         forecaster = self._forecasters.setdefault(common, ConflictForecaster())
-        self._forecasts[common] = await self.pool.run(partial(forecaster.predict_conflicts, newest_last, busy))
+        self._forecasts[common] = await self.pool.run(forecaster.predict_conflicts, newest_last, busy)
         self._publish_statuses(snapshots)
 
 

@@ -63,7 +63,7 @@ class _RunningSearch:
         self.found: list[ConversationSearchHit] = []
         self.hidden_headless = 0
         self.abandon_timer: asyncio.TimerHandle | None = None
-        self.task = asyncio.create_task(pool.run(partial(self._collect_results, request)), name="sot-search")
+        self.task = asyncio.create_task(pool.run(self._collect_results, request), name="sot-search")
 
     def _collect_results(self, request: SearchConversations) -> None:
         for hit in search.search_conversations(self.archive, request.terms, may_index=request.may_index):
@@ -208,7 +208,7 @@ async def _list_finished_agent_tasks(context: CommandContext, command: ListFinis
 async def _find_folders_to_resume_in(
     context: CommandContext, command: FindAlternativeResumeFolders
 ) -> AlternativeResumeFolders:
-    _, repository = await context.in_thread(partial(merge_status.locate_removed_worktree, command.folder))
+    _, repository = await context.in_thread(merge_status.locate_removed_worktree, command.folder)
     return AlternativeResumeFolders(
         repository, substitute_folder.make_substitute_folder_path(context.environ, command.past)
     )
@@ -216,7 +216,7 @@ async def _find_folders_to_resume_in(
 
 @command_handler(CreateFolderForResume, rescan=False)
 async def _create_folder_for_resume(context: CommandContext, command: CreateFolderForResume) -> CommandOutcome:
-    await context.in_thread(partial(substitute_folder.create_substitute_folder, context.environ, command.folder))
+    await context.in_thread(substitute_folder.create_substitute_folder, context.environ, command.folder)
     return CommandOutcome(good=True)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
 
 from sot_tui.base import paths
 from sot_tui.engine import operator
@@ -44,7 +43,7 @@ async def _recover_registry_lock(
     context: CommandContext, command: locks.ClearStaleRegistryLock
 ) -> locks.LockRecoveryResult:
     return await context.core.run_in_thread(
-        "registry", partial(context.get(MessageFolderScanner).observer.clear_lock_of_dead_holder, command.record)
+        "registry", context.get(MessageFolderScanner).observer.clear_lock_of_dead_holder, command.record
     )
 
 

@@ -22,7 +22,7 @@ from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine import operator
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed
+from sot_tui.engine.fleet_events import ServiceFailed
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy, scan
@@ -171,7 +171,7 @@ class RegistryHeartbeatSender:
             self._unlisted.clear()
             self._has_just_joined = True
             self._core.update_fleet(operator=handle)
-            self._core.apply_event(LogOnlyEvent(EventTopic.OPERATOR, f"joined as @{handle}"))
+            self._core.log_event(EventTopic.OPERATOR, f"joined as @{handle}")
             self._core.rescan_requested.set()
             mark_healthy()
             while not await wait_for_event(self._unlisted, self._interval_s):
@@ -185,9 +185,7 @@ class RegistryHeartbeatSender:
                 touch = partial(registry.update_last_seen, self._home, user.handle)
                 result = await self._core.run_registry_write("our own write (your stamp)", touch)
                 if isinstance(result, registry.RegistryWriteFailed):
-                    self._core.apply_event(
-                        LogOnlyEvent(EventTopic.OPERATOR, f"your stamp was missed: {result.message}", good=False)
-                    )
+                    self._core.log_event(EventTopic.OPERATOR, f"your stamp was missed: {result.message}", good=False)
                 mark_healthy()
 
     async def send_agent_heartbeats(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
@@ -219,7 +217,7 @@ class RegistryHeartbeatSender:
                 )
                 passes.record_heartbeat_round(handles, unregistered)
                 if warning:
-                    self._core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
+                    self._core.log_event(EventTopic.ROW, warning, good=False)
             mark_healthy()
             await wait_for_next_poll(TICK_SECS)
 
@@ -231,13 +229,13 @@ class RegistryHeartbeatSender:
         """
         if not self._window or self._config.get_str("clear_dead_locks") == "auto":
             return False
-        current_lock = await self._core.run_in_thread("look", partial(scan.read_registry_lock_state, self._home))
+        current_lock = await self._core.run_in_thread("look", scan.read_registry_lock_state, self._home)
         clock, known_lock = self._home.clock, self._core.fleet.lock
         waited = clock.monotonic() - known_lock.first_mono if known_lock.record == current_lock.record else 0.0
         if not current_lock.dead or waited + next_s > DEAD_LOCK_SECS:
             return False
         # Skipping must never let a handle go stale, as it could after a suspend: messages to it would be refused.
-        current_registry = await self._core.run_in_thread("look", partial(registry.read_registry, self._home))
+        current_registry = await self._core.run_in_thread("look", registry.read_registry, self._home)
         entries = (
             ()
             if isinstance(current_registry, registry.RegistryReadFailed)

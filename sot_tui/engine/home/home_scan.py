@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent, UnreadCountsUpdated
+from sot_tui.engine.fleet_events import UnreadCountsUpdated
 from sot_tui.engine.home.home_watch import MailboxChangeTracker, watch_mail_folder
 from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.mail_service import create_mail_service
@@ -95,13 +95,13 @@ class MessageFolderScanner:
                 await self._wait_for_mail_folder(mark_healthy)
             await watch_mail_folder(
                 self._home,
-                self._core.get_executor("watch"),
+                self._core.executors["watch"],
                 self._core.rescan_requested.set,
                 mark_healthy,
                 self._mailboxes,
             )
-            self._core.apply_event(
-                LogOnlyEvent(EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
+            self._core.log_event(
+                EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew"
             )
 
     async def _wait_for_mail_folder(self, mark_healthy: Callable[[], None]) -> None:

@@ -13,7 +13,6 @@ import socket
 import subprocess
 import sys
 import threading
-from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
@@ -49,9 +48,7 @@ class WorkerLauncher:
     async def read_environment(self, caller_pid: int) -> Mapping[str, str]:
         """Return the environment for git and the project's commands, taken from the requesting dashboard."""
         core = self._core
-        return await core.pool.run(
-            partial(environment_origin.resolve_agent_environment, core.home, core.environ, caller_pid)
-        )
+        return await core.pool.run(environment_origin.resolve_agent_environment, core.home, core.environ, caller_pid)
 
     async def run(
         self,

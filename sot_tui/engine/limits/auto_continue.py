@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic, SendPromptResult
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueRecords
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.worker import RESET_MARGIN_SECS
@@ -57,8 +56,7 @@ class AutoContinuer:
         await terminals.checked.wait()  # until then, an agent in one of them looks like one that runs elsewhere
         rows = await terminals.wait_for_rows()
         await self._prompts.wait_until_running()
-        stop_listening = self._core.subscribe_to_changes(self._changed.set)
-        try:
+        with self._core.listening(self._changed.set):
             while True:
                 self._changed.clear()
                 async with self._records.lock:
@@ -67,8 +65,6 @@ class AutoContinuer:
                 mark_healthy()
                 await asyncio.sleep(SCAN_SECS)
                 await (wait_for_event(self._changed, FIRST_RETRY_SECS) if self._refused else self._changed.wait())
-        finally:
-            stop_listening()
 
     async def _review_agents(self) -> None:
         is_rule = self._core.settings.config.get_bool("auto_continue")
@@ -78,7 +74,7 @@ class AutoContinuer:
                 problem = await self._review(get_roster(self._core.fleet).refresh(agent), record)
                 if problem and agent.id not in reported:
                     name = labels.display_name(self._core.fleet, agent)
-                    self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{name} {problem}", good=False))
+                    self._core.log_event(EventTopic.NOTICE, f"{name} {problem}", good=False)
 
     async def _review(self, agent: AgentView, stored: ContinueRecord | None) -> str:
         """Queue "continue" if it is due. Return what keeps the agent from being continued, or ""."""

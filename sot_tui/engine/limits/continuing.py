@@ -131,9 +131,7 @@ class UsageLimitHandler:
                 make_terminal_agent_id(row.id), None, ignores_limit=True, wait=True
             )
             if not outcome.good:
-                return CommandOutcome(
-                    good=False, sentence=f"Moved {row.label}, but did not continue it. {outcome.sentence}"
-                )
+                return CommandOutcome.failure(f"Moved {row.label}, but did not continue it. {outcome.sentence}")
         return CommandOutcome(good=True, sentence=f"Moved {row.label} to the account {command.account}")
 
 

@@ -19,7 +19,6 @@ from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, HandOverWork, SavedDraft
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.limits import hand_over_notes
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
 from sot_tui.engine.rows import agent_shell, environment_origin, launch, run_folder
@@ -268,7 +267,7 @@ class HandOverService:
         return labels.display_name(self._core.fleet, self._find(row)[1])
 
     def _report(self, hand_over: HandOver, predicate: str, *, good: bool) -> None:
-        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{self._name(hand_over.row)} {predicate}", good))
+        self._core.log_event(EventTopic.NOTICE, f"{self._name(hand_over.row)} {predicate}", good)
 
     def _read_environment(self, caller_pid: int) -> Mapping[str, str]:
         return environment_origin.resolve_agent_environment(self._core.home, self._core.environ, caller_pid)

@@ -396,7 +396,7 @@ class RemoteEngineClient:
         if reply.response.payload.get("ok") is True:
             return terminal
         await terminal.close()
-        return await self._pool.run(partial(decoding.decode_stopped_terminal, reply))
+        return await self._pool.run(decoding.decode_stopped_terminal, reply)
 
     def _forward_terminal_event(self, payload: dict[str, Any]) -> None:
         if terminal := self._terminals.get(payload.get("channel", 0)):

@@ -62,7 +62,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         command.asker,
         task="plan",
         agents=agents,
-        tasks=await context.in_thread(partial(_read_tasks, context, command.agents)),
+        tasks=await context.in_thread(_read_tasks, context, command.agents),
         into=command.into,
         delete_ignored=command.delete_ignored,
         files=command.files,

@@ -15,7 +15,6 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.engine.client import ConfirmedMergeRequest, EventTopic, MarkTurnSeen
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
@@ -250,7 +249,7 @@ class MergeQueue:
         summary = message if ok else f"{progress.branch} was not merged into {progress.target}: {message}"
         moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
         line = f"asked by {job.asked_by}, in {progress.repository}: {summary}{moved}"
-        self._core.apply_event(LogOnlyEvent(EventTopic.MERGE, line, ok))
+        self._core.log_event(EventTopic.MERGE, line, ok)
         self._update_job(
             job.id,
             progress=progress,
@@ -298,7 +297,7 @@ class MergeQueue:
 
     async def _write_jobs_file(self, jobs: Iterable[MergeJob]) -> None:
         # One thread, which a stopping engine waits for: a late write must not overwrite the next engine's.
-        await self._core.run_in_thread("desk", partial(self._file.save, tuple(jobs)))
+        await self._core.run_in_thread("desk", self._file.save, tuple(jobs))
 
 
 async def _run_merge_queue(core: EngineCore, mark_healthy: Callable[[], None]) -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, SendBackTasks, SendPrompt
@@ -29,9 +27,7 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
         for agent, task in zip(agents, command.tasks, strict=True)
     ]
     try:
-        steps = await context.in_thread(
-            partial(prepare_round, core.environ, tasks, command.method or next(methods, ""))
-        )
+        steps = await context.in_thread(prepare_round, core.environ, tasks, command.method or next(methods, ""))
     except (SotError, OSError) as error:
         raise RefusedError(describe_error(error)) from error
     for position, (agent, merge) in enumerate(zip(agents, merges, strict=True)):
@@ -44,9 +40,7 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
             sent = await context.run_command(SendPrompt(agent.id, prompt, f"{command.id}-{position}", when=when))
             if not sent.good:
                 name = labels.display_name(core.fleet, agent)
-                return CommandOutcome(
-                    good=False, sentence=f"{name} and those after it were not prompted: {sent.reason}"
-                )
+                return CommandOutcome.failure(f"{name} and those after it were not prompted: {sent.reason}")
         if merge and not merge.is_pending:
             await queue.dismiss_finished_merge(merge.id, handed_back=position in steps)
     waiting = sum(after is not None for _, after in steps.values())

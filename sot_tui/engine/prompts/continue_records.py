@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import paths
@@ -87,6 +86,6 @@ class ContinueRecords:
         if record:
             records[key] = record._replace(written_at=self._clock.now())
         await self._core.run_in_thread(
-            "prompts", partial(self._file.write_or_raise_user_error, {"agents": encode_value(records)})
+            "prompts", self._file.write_or_raise_user_error, {"agents": encode_value(records)}
         )
         self._records = records

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import errno
-from functools import partial
 from itertools import filterfalse
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompting import syntax
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
 from sot_tui.fleet import queue_file
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -57,17 +55,15 @@ class PromptQueueStore:
         home, path = self._core.home, queue_file.queue_file_path(self._core.environ)
         try:
             self._stored = await self._core.run_in_thread(
-                "prompts", partial(queue_file.read_queue_file, home, self._core.environ)
+                "prompts", queue_file.read_queue_file, home, self._core.environ
             )
         except OSError as error:
             if error.errno != errno.EBADMSG:
                 raise UnreadableError(f"the queued prompts in {path} could not be read: {error.strerror}") from error
             backup_path = f"{path}.damaged-{int(home.clock.now())}"
-            await self._core.run_in_thread("prompts", partial(home.disk.rename, path, backup_path))
-            self._core.apply_event(
-                LogOnlyEvent(
-                    EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False
-                )
+            await self._core.run_in_thread("prompts", home.disk.rename, path, backup_path)
+            self._core.log_event(
+                EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False
             )
         self._publish_queues()
 
@@ -118,7 +114,7 @@ class PromptQueueStore:
                 return
             try:
                 await self._core.run_in_thread(
-                    "prompts", partial(queue_file.write_queue_file, self._core.home, self._core.environ, updated)
+                    "prompts", queue_file.write_queue_file, self._core.home, self._core.environ, updated
                 )
             except OSError as error:
                 raise RefusedError(f"the queue could not be saved: {error.strerror}") from error

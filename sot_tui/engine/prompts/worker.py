@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.continue_records import ContinueRecords
 from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
@@ -315,16 +314,12 @@ class PromptQueueWorker:
         )
         if status is DeliveryStatus.DELIVERED:
             self.readiness = replace(self.readiness, stop="")
-            self._core.apply_event(
-                LogOnlyEvent(EventTopic.ROW, f"from the queue: sent {name} a prompt of {len(prompt.text):,} characters")
+            self._core.log_event(
+                EventTopic.ROW, f"from the queue: sent {name} a prompt of {len(prompt.text):,} characters"
             )
         elif status is not DeliveryStatus.NOT_NOW and not handed_back:
-            self._core.apply_event(
-                LogOnlyEvent(
-                    EventTopic.NOTICE,
-                    f"{name}: {_describe_failed_delivery(delivery)}. It stays queued",
-                    good=False,
-                )
+            self._core.log_event(
+                EventTopic.NOTICE, f"{name}: {_describe_failed_delivery(delivery)}. It stays queued", good=False
             )
 
 

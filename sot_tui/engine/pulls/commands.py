@@ -25,7 +25,6 @@ from sot_tui.engine.client import (
     WaitForPullRequestJob,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
 from sot_tui.engine.pulls.polling import PullRequestPoller
@@ -161,7 +160,7 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
 
     async def log_result(job: PullRequestJobProgress) -> None:
         line = f"{event_log.describe_command_origin(context.origin)}: {folder}: {job.sentence}"
-        context.core.apply_event(LogOnlyEvent(EventTopic.MERGE, line, job.good))
+        context.core.log_event(EventTopic.MERGE, line, job.good)
         await _publish_pull_request_statuses(context)
 
     request = {"task": "run", "folder": folder, "command": command}
@@ -191,7 +190,7 @@ async def _cancel_pull_request_job(context: CommandContext, command: CancelPullR
 async def _mark_feedback_handled(context: CommandContext, command: MarkPullRequestFeedbackHandled) -> CommandOutcome:
     cache, folder = PullRequestCache(context.home, context.environ), _find_agent_folder(context, command.agent)
     try:
-        await context.in_thread(partial(cache.mark_feedback_handled, folder, command.feedback_ids))
+        await context.in_thread(cache.mark_feedback_handled, folder, command.feedback_ids)
     except OSError as error:
         raise RefusedError(f"The feedback could not be marked as handled: {describe_error(error)}") from error
     await _publish_pull_request_statuses(context)

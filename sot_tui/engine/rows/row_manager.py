@@ -15,7 +15,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.rows import capsule_start, launch, row_handles, start_checks
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleStatus, CapsuleUnreachable
+from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_manager import CapsuleManager
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
@@ -131,11 +131,6 @@ class RowManager:
         """Return the environment of a terminal's last start; empty if that is unknown."""
         managed = self._table.find(key)
         return managed.environ if managed else {}
-
-    def get_last_capsule_status(self, key: str) -> CapsuleStatus | None:
-        """Return the last status that an agent terminal's process reported, or None if it did not respond."""
-        managed = self._table.find(key)
-        return managed.status if managed else None
 
     def get_capsule_client(self, key: str) -> CapsuleClient | None:
         managed = self._table.find(key)

@@ -22,7 +22,6 @@ from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
 from sot_tui.base import paths
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.roster import get_roster
@@ -124,9 +123,7 @@ class MailNoticeService:
         except OSError as error:
             description, succeeded = f"not told of its mail by its {session.door}: {error.strerror or error}", False
         if description and batch.tries == 1:
-            self._core.apply_event(
-                LogOnlyEvent(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
-            )
+            self._core.log_event(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
 
     def _count_unread_if_notice_is_due(
         self, handle: str, session: Session, batch: _MailNoticeState, total: int

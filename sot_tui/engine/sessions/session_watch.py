@@ -126,9 +126,7 @@ class SessionWatcher:
                 self._hint.clear()
                 scan_done, self._next_scan = self._next_scan, asyncio.Event()
                 try:
-                    sessions, linked, requests = await core.run_in_thread(
-                        "sessions", partial(self._scan_sessions, core.fleet)
-                    )
+                    sessions, linked, requests = await core.run_in_thread("sessions", self._scan_sessions, core.fleet)
                 finally:
                     scan_done.set()
                 by_line = session_matching.match_sessions_to_agents(core.fleet, sessions, linked, core.home.clock.now())
@@ -159,7 +157,7 @@ class SessionWatcher:
     async def _sync_plans(self, sessions: list[Session]) -> None:
         core = self._core
         may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
-        plans = await core.run_in_thread("sessions", partial(self._find_plans, sessions)) if may_have_one else []
+        plans = await core.run_in_thread("sessions", self._find_plans, sessions) if may_have_one else []
         await self._plan_channel.sync_with_proposed_plans(plans, core.fleet)
 
     def _find_plans(self, sessions: list[Session]) -> list[ProposedPlan]:

@@ -19,7 +19,6 @@ from sot_tui.comm import facts, registry
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, RegistryReadStatus
@@ -70,8 +69,7 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
 async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     """Record opened and closed dialogs in the registry whenever an agent's state changes, until cancelled."""
     changed, waited = asyncio.Event(), set[str]()
-    unsubscribe = core.subscribe_to_changes(changed.set)
-    try:
+    with core.listening(changed.set):
         while True:
             changed.clear()
             before = find_unrecorded_dialog_changes(core.fleet, waited)
@@ -82,8 +80,6 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
             mark_healthy()
             if not before:
                 await changed.wait()
-    finally:
-        unsubscribe()
 
 
 async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: StatusUpdate) -> None:
@@ -105,10 +101,8 @@ async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: Status
     result = await core.run_registry_write("our own write (a dialog)", write)
     core.rescan_requested.set()
     if isinstance(result, registry.RegistryWriteFailed):
-        core.apply_event(
-            LogOnlyEvent(EventTopic.WAKE, f"@{entry.handle}: its dialog was not stamped: {result.message}", good=False)
-        )
+        core.log_event(EventTopic.WAKE, f"@{entry.handle}: its dialog was not stamped: {result.message}", good=False)
         await asyncio.sleep(RETRY_SECS)
     else:
         message = "its question has closed" if fact.text is None else f"a dialog waits on you: {fact.text}"
-        core.apply_event(LogOnlyEvent(EventTopic.WAKE, f"@{entry.handle}: {message}"))
+        core.log_event(EventTopic.WAKE, f"@{entry.handle}: {message}")

@@ -6,7 +6,6 @@ They also record which conversation an agent in a container is in, to resume it.
 from __future__ import annotations
 
 import asyncio
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
@@ -16,7 +15,6 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.commands import EngineUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.rows.dialogs import TerminalDialogController
@@ -94,7 +92,7 @@ class TerminalServices:
             launch.make_engine_paths(self._home.path, self._core.fleet.host, self._core.options.socket_path),
             blocking=self._core.pool.run,
             starting=self._start_pool.run,
-            log=lambda message, good: self._core.apply_event(LogOnlyEvent(EventTopic.ROW, message, good)),
+            log=lambda message, good: self._core.log_event(EventTopic.ROW, message, good),
         )
         taken_over = bool(self._core.fleet.rows)
 
@@ -146,7 +144,7 @@ class TerminalServices:
             self._environ,
             rows,
             blocking=self.wake_pool.run,
-            log=lambda message, good: self._core.apply_event(LogOnlyEvent(EventTopic.WAKE, message, good)),
+            log=lambda message, good: self._core.log_event(EventTopic.WAKE, message, good),
             on_reasons=lambda unwoken: self._core.update_fleet(unwoken=unwoken),
             get_notifiable=lambda: notice_policy.find_sessions_notifiable_without_typing(self._core.fleet),
         )
@@ -198,9 +196,8 @@ async def record_conversation_switches(core: EngineCore, mark_healthy: Callable[
     `/clear` causes such a switch. The first id seen for an agent may be a guess, so it is not saved.
     """
     changed = asyncio.Event()
-    stop_listening = core.subscribe_to_changes(changed.set)
     last_ids: dict[str, str] = {}
-    try:
+    with core.listening(changed.set):
         while True:
             changed.clear()
             rows = core.fleet.rows
@@ -211,9 +208,11 @@ async def record_conversation_switches(core: EngineCore, mark_healthy: Callable[
                     last_ids[row.id], folder = session.id, paths.row_folder(core.environ, row.id)
                     await core.run_in_thread(
                         "sessions",
-                        partial(conversations.store_reported_conversation_id, core.home, folder, row.agent, session.id),
+                        conversations.store_reported_conversation_id,
+                        core.home,
+                        folder,
+                        row.agent,
+                        session.id,
                     )
             mark_healthy()
             await changed.wait()
-    finally:
-        stop_listening()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
@@ -14,7 +13,6 @@ from sot_tui.engine.client import (
     EventTopic,
     StartRowResult,
 )
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.rows import new_row
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.session import spawning, start_defaults
@@ -31,11 +29,11 @@ async def start_terminal(
 ) -> StartRowResult:
     """A planned task brings its environment, and changes none of the project's defaults."""
     home, environ = core.home, core.environ
-    command, program = await core.pool.run(partial(new_row.convert_command_to_agent_request, home, environ, command))
+    command, program = await core.pool.run(new_row.convert_command_to_agent_request, home, environ, command)
     tries = len(names.TIERS)  # a concurrent spawn may take the planned handle first
     while True:
         tries -= 1
-        plan = await core.pool.run(partial(new_row.plan_new_terminal, home, environ, command, rows.list_rows()))
+        plan = await core.pool.run(new_row.plan_new_terminal, home, environ, command, rows.list_rows())
         if isinstance(plan, TerminalRequestRefused):
             return build_refusal_result(plan)
         row = await rows.create_terminal(
@@ -51,21 +49,19 @@ async def start_terminal(
                 row, sentence=spawning.explain_occupied_folder(occupant.root, occupant.label, occupant.id, handle)
             )
         return build_refusal_result(row)
-    log_warnings(core, await core.pool.run(partial(spawning.preregister_agent_address, home, plan, row.id, row.agent)))
+    log_warnings(core, await core.pool.run(spawning.preregister_agent_address, home, plan, row.id, row.agent))
     if not (command.past or planned_env):
         # Going back to an existing worktree says nothing about where the next task should start.
         worktree = None if split_worktree_path(row.root)[0] and not command.worktree else bool(command.worktree)
         try:
             await core.pool.run(
-                partial(
-                    start_defaults.save_start_defaults,
-                    home,
-                    environ,
-                    row.root,
-                    row.agent,
-                    command.arguments,
-                    worktree=worktree,
-                )
+                start_defaults.save_start_defaults,
+                home,
+                environ,
+                row.root,
+                row.agent,
+                command.arguments,
+                worktree=worktree,
             )
         except SotError as error:
             log_warnings(core, [error.message])
@@ -80,4 +76,4 @@ def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
 
 def log_warnings(core: EngineCore, warnings: Iterable[str]) -> None:
     for warning in warnings:
-        core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
+        core.log_event(EventTopic.ROW, warning, good=False)

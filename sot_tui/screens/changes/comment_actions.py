@@ -168,7 +168,5 @@ class CommentActions(ActionGroup):
 
     def action_copy(self) -> None:
         """Copy the comments as the message that would be sent."""
-        self._screen.app.copy_to_clipboard(
-            show.sanitize_for_editing(format_comments(self.comments.comments_ready_to_send))
-        )
-        self.window_state.show_success(show.format_clipboard_notice("the comments"))
+        text = format_comments(self.comments.comments_ready_to_send)
+        self._screen.copy_with_notice(show.sanitize_for_editing(text), "the comments")

@@ -26,7 +26,7 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
         )
         if choice := await screen.push_screen_and_await_result(dialog):
             command = CancelReview(folder) if choice == 1 else RequestReview(folder, review.reviewer)
-            machine.show_command_result(await machine.client.run_command(command))
+            await machine.run_and_report(command)
         return
     installed = await machine.client.run_command(ListFolders(""))
     reviewers = [catalog.get_agent_definition(key) for key in rank_reviewers(line.agent.kind, dict(installed.agents))]
@@ -46,4 +46,4 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
     names = (reviewer.name for reviewer in reviewers)
     dialog = ChoiceDialog(machine, f"Who should review {line.caption}?", facts, *names)
     if choice := await screen.push_screen_and_await_result(dialog):
-        machine.show_command_result(await machine.client.run_command(RequestReview(folder, reviewers[choice - 1].key)))
+        await machine.run_and_report(RequestReview(folder, reviewers[choice - 1].key))

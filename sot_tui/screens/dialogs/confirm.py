@@ -39,6 +39,7 @@ class ConfirmDialog(YesNoDialog[int]):
     WHERE = KeyContext.CONFIRM
     AUTO_FOCUS = "#confirm-no"
     MAX_WIDTH = 76
+    SCROLLED = "confirm-body"
     NUMBERED = False
     EXTRA_ROWS = 0
     """Rows that a subclass needs for its own widgets."""
@@ -64,7 +65,7 @@ class ConfirmDialog(YesNoDialog[int]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="confirm", classes="dangerous" * isinstance(self._verb, Dangerous)):
-            yield show.SanitizedTextWidget(show.make_sanitized_content(self._question, "b"), id="confirm-question")
+            yield show.make_text_line(self._question, "b", id="confirm-question")
             with VerticalScroll(id="confirm-body", can_focus=False):
                 yield show.SanitizedTextWidget(id="confirm-lines")
             with Horizontal(
@@ -107,22 +108,6 @@ class ConfirmDialog(YesNoDialog[int]):
         return Content("\n").join(
             show.format_with_hanging_indent(label, text, width, label_cells, _MAX_LINES) for label, text in self._lines
         )
-
-    @property
-    def _scrollable_body(self) -> VerticalScroll:
-        return self.get_cached_child("confirm-body", VerticalScroll)
-
-    def action_up(self) -> None:
-        self._scrollable_body.scroll_up(animate=False)
-
-    def action_down(self) -> None:
-        self._scrollable_body.scroll_down(animate=False)
-
-    def action_page_up(self) -> None:
-        self._scrollable_body.scroll_page_up(animate=False)
-
-    def action_page_down(self) -> None:
-        self._scrollable_body.scroll_page_down(animate=False)
 
     @on(Button.Pressed, "#confirm-no")
     def action_back(self) -> None:

@@ -19,7 +19,7 @@ from sot_tui.screens.dialogs.account import Target, list_targets
 from sot_tui.screens.messages.drafts import Draft
 from sot_tui.screens.requests import guards
 from sot_tui.screens.text_box.box import TextBox
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
@@ -63,7 +63,7 @@ class HandOverDialog(Dialog[Target | None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content(f"Hand {self._line.caption} over to", "b"))
+            yield show.make_text_line(f"Hand {self._line.caption} over to", "b")
             yield self._choices
             yield show.SanitizedTextWidget(id="hand-over-facts")
             yield self._field
@@ -95,7 +95,7 @@ class HandOverDialog(Dialog[Target | None]):
         target = self._targets[int(key)]
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
-            StyledTextSpan(show.fit_to_width(show.sanitize(target.label), 22)),
+            fit_span(target.label, 22),
             StyledTextSpan(show.fit_to_width(f" {target.note}", width - 24), "dim"),
         )
 
@@ -168,7 +168,7 @@ class HandOverDialog(Dialog[Target | None]):
             self.dismiss()
 
     def _show_error(self, error: str) -> None:
-        self.set_widget_text("hand-over-error", show.make_sanitized_content(error, "$error"))
+        self.set_widget_line("hand-over-error", error, "$error")
 
     def action_new_line(self) -> None:
         self._field.start_own_action("new_line")

@@ -45,9 +45,7 @@ class TextAnswerDialog(Dialog[bool]):
         options = [f"{number}  {label}" for number, label in enumerate(request.options, 1) if request.several]
         meaning = "Numbers like 1,3, or your own words" if request.several else request.words
         with Vertical(id="own"):
-            yield show.SanitizedTextWidget(
-                show.make_sanitized_content(f"{self._line.caption}: {request.title}", "b"), id="own-question"
-            )
+            yield show.make_text_line(f"{self._line.caption}: {request.title}", "b", id="own-question")
             yield show.SanitizedTextWidget(
                 Content("\n").join(map(show.make_sanitized_content, (*options, f"{meaning}:"))), id="own-meaning"
             )
@@ -94,7 +92,7 @@ class TextAnswerDialog(Dialog[bool]):
         await self._save_draft(text, outcome.sentence)
         error = f"{outcome.sentence.removesuffix('.')}. Your text is in the drafts (u)"
         if self.is_open:
-            self.set_widget_text("own-fault", show.make_sanitized_content(error, "$error"))
+            self.set_widget_line("own-fault", error, "$error")
             self.update_status_lines()  # the top bar counts the new draft
         else:
             window_state.show_error(error)

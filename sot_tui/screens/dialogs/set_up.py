@@ -136,7 +136,7 @@ class PushSetupDialog(ConfirmDialog):
         self.address = user_input.strip_whitespace_and_quotes(event.value)
         self.query_one("#confirm-yes").disabled = is_invalid = not missing_steps.is_ntfy_topic_url(self.address)
         text = "Type an address like https://server/topic" if is_invalid else self._question
-        self.set_widget_text("confirm-question", show.make_sanitized_content(text, "b"))
+        self.set_widget_line("confirm-question", text, "b")
 
     @on(Input.Submitted)
     def _focus_confirm_button(self) -> None:

@@ -182,7 +182,7 @@ class StartAgentDialog(Dialog[str]):
             return
         self._suggestions.refresh_suggestion_lists()
         self.set_widget_text("spawn-title", self._form.format_title(self._suggestions.project))
-        self.set_widget_text("spawn-summary", show.make_sanitized_content(self._fields.summarize()))
+        self.set_widget_line("spawn-summary", self._fields.summarize())
         self._show_progress_or_problem()
 
     @on(PromptField.WarningChanged)

@@ -13,6 +13,7 @@ import math
 from typing import TYPE_CHECKING, TypeVar
 
 from textual import on
+from textual.containers import VerticalScroll
 from textual.content import Content
 from textual.events import Key, Resize, Show
 from textual.widgets import Button
@@ -107,6 +108,8 @@ class YesNoDialog(Dialog[T]):
 
     MAX_WIDTH = 90
     """Must match the style sheet."""
+    SCROLLED = ""
+    """The id of the part that the arrow and page keys scroll, if there is one."""
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
@@ -232,3 +235,19 @@ class YesNoDialog(Dialog[T]):
 
     def action_next_button(self) -> None:
         self.focus_next("Button")
+
+    @property
+    def _scrollable_body(self) -> VerticalScroll:
+        return self.get_cached_child(self.SCROLLED, VerticalScroll)
+
+    def action_up(self) -> None:
+        self._scrollable_body.scroll_up(animate=False)
+
+    def action_down(self) -> None:
+        self._scrollable_body.scroll_down(animate=False)
+
+    def action_page_up(self) -> None:
+        self._scrollable_body.scroll_page_up(animate=False)
+
+    def action_page_down(self) -> None:
+        self._scrollable_body.scroll_page_down(animate=False)

@@ -247,14 +247,12 @@ class HistoryBrowser(BaseScreen[None]):
     def on_text_selected(self) -> None:
         """Copy the text selected with the mouse in the preview."""
         if text := self.preview_pane.selected_text:
-            self.app.copy_to_clipboard(text)
-            self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(text), "character")))
+            self.copy_with_notice(text)
 
     def action_copy(self) -> None:
         """Copy the selected conversation's id."""
         conversation = show.sanitize(self.hits[self.result_list.selected_key or ""].id)
-        self.app.copy_to_clipboard(conversation)
-        self.window_state.show_success(show.format_clipboard_notice(conversation))
+        self.copy_with_notice(conversation, conversation)
 
     @on(LineList.Opened)
     async def _handle_double_click(self) -> None:

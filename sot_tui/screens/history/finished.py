@@ -14,7 +14,7 @@ from sot_tui.screens.checks.summary import find_absence
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.history import absence
 from sot_tui.screens.history.browser import HistoryBrowser
-from sot_tui.screens.widgets.lines import StyledTextSpan
+from sot_tui.screens.widgets.lines import StyledTextSpan, fit_span
 
 _FILES_CHARS = 20_000
 _WEEK_SECS = 7 * 86400
@@ -140,11 +140,7 @@ class FinishedWorkScreen(HistoryBrowser):
         return (
             bar,
             StyledTextSpan(clock.format_time(turn.ended, " %H:%M " if group.is_today else " %a   "), "dim"),
-            StyledTextSpan(
-                show.fit_to_width(
-                    show.sanitize(text_search.make_excerpt(turn.conversation.text) or text_search.NO_PROMPT), width - 30
-                )
-            ),
+            fit_span(text_search.make_excerpt(turn.conversation.text) or text_search.NO_PROMPT, width - 30),
             StyledTextSpan(show.align_right(clock.format_duration(turn.secs), 7) + " ", "dim"),
             StyledTextSpan(show.sanitize(turn.merge_status), "done" if turn.is_saved else "second"),
         )

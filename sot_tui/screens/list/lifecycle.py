@@ -67,6 +67,4 @@ async def restart_ended_agent(
         dialog = ConfirmDialog(window_state, f"Run {line.caption} again?", facts, "Run", focus_confirm=True)
         choice: int = 1 if row.is_agent else await screen.push_screen_and_await_result(dialog)
         if choice:
-            window_state.show_success_or_error(
-                await window_state.client.run_command(ResumeRow(row.id, size())), f"{line.caption} is running again"
-            )
+            await window_state.run_and_report(ResumeRow(row.id, size()), f"{line.caption} is running again")

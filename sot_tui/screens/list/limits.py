@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 async def interrupt_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
     window_state = screen.window_state.machine_state_for_entry(line)
-    window_state.show_command_result(await window_state.client.run_command(InterruptTurn(line.agent.id)))
+    await window_state.run_and_report(InterruptTurn(line.agent.id))
 
 
 async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
@@ -45,10 +45,7 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
     only = window_state.split_key_into_machine_state_and_key(identity)[1]
     has_failed = line and line.state is State.ERROR and line.agent.status(now).is_temporary_stop
     if line and (has_failed or wording.was_agent_turn_interrupted(window_state.fleet, line, now)):
-        window_state.show_success_or_error(
-            await window_state.client.run_command(ContinueStoppedAgents(only=only)),
-            f"Told {line.caption} to continue",
-        )
+        await window_state.run_and_report(ContinueStoppedAgents(only=only), f"Told {line.caption} to continue")
     elif interrupted := list_local_interrupted_agents(window_state.fleet, now):
         ready = [agent for agent in limited if agent.status(now).until <= now]
         groups = (("Interrupted", interrupted), ("Limit reset", ready))
@@ -57,11 +54,11 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
         )
         question = f"Continue {show.pluralize(len(interrupted) + len(ready), 'agent')}?"
         if await screen.push_screen_and_await_result(ConfirmDialog(window_state, question, names, "Continue")):
-            window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents()))
+            await window_state.run_and_report(ContinueStoppedAgents())
     elif limited and all(agent.status(now).until > now for agent in limited):
         await _continue_before_reset(screen, window_state, line, limited)
     else:
-        window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents()))
+        await window_state.run_and_report(ContinueStoppedAgents())
 
 
 async def _continue_before_reset(
@@ -90,7 +87,7 @@ async def _continue_before_reset(
     facts = (resets, ("Stopped", show.pluralize(len(limited), "agent")))
     dialog = ConfirmDialog(window_state, "The limit has not reset yet. Try anyway?", facts, "Continue")
     if await screen.push_screen_and_await_result(dialog):
-        window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents(early=True)))
+        await window_state.run_and_report(ContinueStoppedAgents(early=True))
 
 
 async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:

@@ -315,16 +315,12 @@ class AgentListScreen(BaseScreen[None]):
 
     @on(TerminalView.Marked)
     def _copy_selected_terminal_text(self, event: TerminalView.Marked) -> None:
-        self._copy_to_clipboard_with_notice(event.text)
+        self.copy_with_notice(event.text)
 
     @on(TextSelected)
     def _copy_selected_conversation_text(self) -> None:
         if text := self.pane.conversation.selected_text:
-            self._copy_to_clipboard_with_notice(text)
-
-    def _copy_to_clipboard_with_notice(self, text: str) -> None:
-        self.app.copy_to_clipboard(text)
-        self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(text), "character")))
+            self.copy_with_notice(text)
 
     # -- actions: terminal and conversation --------------------------------------------------------------------------
 
@@ -336,9 +332,9 @@ class AgentListScreen(BaseScreen[None]):
         if not self.terminal.agent:
             super().action_copy_text()
         elif self.pane.shows_conversation:
-            self._copy_to_clipboard_with_notice(self.pane.conversation.text_to_copy)
+            self.copy_with_notice(self.pane.conversation.text_to_copy)
         else:
-            self._copy_to_clipboard_with_notice(self.pane.view.selected_text or self.pane.view.unwrapped_text)
+            self.copy_with_notice(self.pane.view.selected_text or self.pane.view.unwrapped_text)
 
     def action_typed(self, name: str) -> None:
         if self.get_text_field_key_context() is KeyContext.PROMPT:

@@ -225,9 +225,9 @@ class AgentSelection:
         if named := [key for key in self.lines.line_keys if key in lines and lines[key].name == self.filter.text]:
             self.select_entry(named[0])
 
-    def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
+    def find_next_waiting_agent(self, *, shown_only: bool) -> str:
         """Return the id of the next agent that needs the user, questions first. Empty if there is none."""
-        return self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this).key
+        return self._choose_next_waiting_agent(shown_only=shown_only, after_this=True).key
 
     def step_to_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the id of the next agent that needs the user, remembering any question that this skips."""

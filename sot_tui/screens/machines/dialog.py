@@ -17,7 +17,7 @@ from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 from sot_tui.wire.machines import adding, stored
 from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
@@ -52,7 +52,7 @@ class MachinesDialog(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content("Machines", "b"))
+            yield show.make_text_line("Machines", "b")
             yield LineList(self._paint_entry, id="machines")
             yield show.SanitizedTextWidget(id="machine-note")
             yield StatusMessageLine(self.window_state)
@@ -68,9 +68,7 @@ class MachinesDialog(Dialog[str]):
             machines = self.get_cached_child("machines", LineList)
             machines.set_line_keys((*self._connections.clients, *self.window_state.machines_not_shown))
             machines.repaint()
-            self.set_widget_text(
-                "machine-note", show.make_sanitized_content(self._describe_selected_machine(), "$second")
-            )
+            self.set_widget_line("machine-note", self._describe_selected_machine(), "$second")
             self.update_key_hint_line()
 
     on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
@@ -103,7 +101,7 @@ class MachinesDialog(Dialog[str]):
             status, style = f"connected · {show.pluralize(count, 'agent')}", "second"
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
-            StyledTextSpan(show.fit_to_width(show.sanitize(name), _NAME_CELLS)),
+            fit_span(name, _NAME_CELLS),
             StyledTextSpan(show.fit_to_width(f" {status}", width - _NAME_CELLS - 2), style),
         )
 
@@ -210,7 +208,7 @@ class SshDestinationDialog(Dialog["RemoteMachine | None"]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content("Add a machine", "b"))
+            yield show.make_text_line("Add a machine", "b")
             yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
             yield StatusMessageLine(self.window_state)
             yield KeyHintLine(KeyContext.ADD_MACHINE)

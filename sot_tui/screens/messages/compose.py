@@ -32,7 +32,7 @@ from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.screens.widgets.suggestions import Autocomplete
 
@@ -258,7 +258,7 @@ class ComposeScreen(Dialog[None]):
         name_width = min(_HANDLE_CELLS, max(8, width // 2))
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
-            StyledTextSpan(show.fit_to_width(show.sanitize(handle), name_width), "strong" if selected else ""),
+            fit_span(handle, name_width, "strong" if selected else ""),
             StyledTextSpan(
                 "  "
                 + show.fit_to_width(

@@ -21,7 +21,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.message_list import MessageListScreen
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 
 if TYPE_CHECKING:
     from textual.widget import AwaitMount, Widget
@@ -74,19 +74,16 @@ class MailResultsScreen(MessageListScreen):
         self.update_title()
         self.run_search_and_show_results()
 
-    def refresh_from_agent_snapshot(self) -> None:
-        """Repeat the search if any mail has changed."""
-        self._search_if_mail_changed()
-
     def refresh_on_clock_tick(self) -> None:
         """Refresh the message ages, and run a search that was postponed by the rate limit."""
         super().refresh_on_clock_tick()
-        self._search_if_mail_changed()
+        self.refresh_from_agent_snapshot()
 
     def action_reload(self) -> None:
         self.run_search_and_show_results()
 
-    def _search_if_mail_changed(self) -> None:
+    def refresh_from_agent_snapshot(self) -> None:
+        """Repeat the search if any mail has changed."""
         changed = self.window_state.fleet.mail is not self._mail_at_search
         if (
             self.is_open
@@ -105,13 +102,13 @@ class MailResultsScreen(MessageListScreen):
         self._searching = True
         self._searched_at = self.window_state.now()
         self._mail_at_search = self.window_state.fleet.mail
-        results: dict[str, InboxMessage] = {}
         try:
-            await self._fetch_search_results_in_batches(results, fresh=fresh)
+            await self._fetch_search_results_in_batches(fresh=fresh)
         finally:
             self._searching = False
 
-    async def _fetch_search_results_in_batches(self, results: dict[str, InboxMessage], *, fresh: bool) -> None:
+    async def _fetch_search_results_in_batches(self, *, fresh: bool) -> None:
+        results: dict[str, InboxMessage] = {}
         command = self.build_mail_search_command()
         self._progress = "searching …" if command is not None and fresh else self._progress
         if fresh:
@@ -296,8 +293,7 @@ class SentMessagesScreen(SingleAddressMailScreen):
 
     def update_title(self) -> None:
         unread = sum(not message.read for message in self._messages.values())
-        count = len(self._messages)
-        about = f"{count:,} message{'' if count == 1 else 's'} · {unread:,} not read yet"
+        about = f"{show.pluralize(len(self._messages), 'message')} · {unread:,} not read yet"
         self.show_title(f"Sent by {self.format_address_or_you(self._owner)}", about)
 
     def get_sender_or_recipient_label(self, message: InboxMessage) -> str:
@@ -339,9 +335,7 @@ class ThreadListScreen(SingleAddressMailScreen):
         _, name_span, text, *rest = super().format_message_list_row(message, width - 5)
         return (
             StyledTextSpan(show.fit_to_width(show.NEW if new else "", 2), "count"),
-            StyledTextSpan(
-                show.fit_to_width(show.sanitize(peer), show.cell_width(name_span.text)), "strong" if new else ""
-            ),
+            fit_span(peer, show.cell_width(name_span.text), "strong" if new else ""),
             StyledTextSpan(show.align_right(f"{len(thread):,}", 5), "count" if new else "dim"),
             text,
             *rest,
@@ -395,7 +389,7 @@ class ThreadScreen(SingleAddressMailScreen):
         count = len(self.get_cached_child("index", LineList).line_keys)
         self.show_title(
             f"Between {self.format_address_or_you(self._owner)} and {self.format_address_or_you(self._peer)}",
-            f"{count:,} message{'' if count == 1 else 's'}",
+            show.pluralize(count, "message"),
         )
 
     def get_sender_or_recipient_label(self, message: InboxMessage) -> str:

@@ -37,7 +37,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.messages import compose, editor
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
@@ -169,10 +169,7 @@ class MessageListScreen(BaseScreen[None]):
         symbol = self.get_message_status_symbol(message)
         return (
             StyledTextSpan(show.fit_to_width(symbol, 2), "count" if symbol == show.NEW else "dim"),
-            StyledTextSpan(
-                show.fit_to_width(show.sanitize(self.get_sender_or_recipient_label(message)), name_width),
-                self._name_style(message),
-            ),
+            fit_span(self.get_sender_or_recipient_label(message), name_width, self._name_style(message)),
             StyledTextSpan(
                 "  " + show.fit_to_width(show.sanitize(show.extract_first_unquoted_line(message.text)), text_width),
                 "dim" if self._should_dim_message(message) else "",
@@ -205,9 +202,7 @@ class MessageListScreen(BaseScreen[None]):
         message = self.selected_message()
         if message is None:
             self._shown = None
-            self.set_widget_text(
-                "letter-head", show.make_sanitized_content(self.get_reading_pane_placeholder(), "$faint")
-            )
+            self.set_widget_line("letter-head", self.get_reading_pane_placeholder(), "$faint")
             self.get_cached_child("letter-text", TextViewer).show_text("")
             return
         if not self._is_message_displayed(message):
@@ -297,7 +292,7 @@ class MessageListScreen(BaseScreen[None]):
 
     @work(group="mark", exit_on_error=False)
     async def _record_that_message_was_opened(self, message: InboxMessage) -> None:
-        self.window_state.show_command_result(await self.window_state.client.run_command(MarkMessageOpened(message)))
+        await self.window_state.run_and_report(MarkMessageOpened(message))
         opened = replace(message, opened=True)
         self.replace_cached_message(opened)
         if self._is_message_displayed(message):

@@ -22,7 +22,7 @@ from sot_tui.screens.messages import compose, message_list
 from sot_tui.screens.messages.drafts import Draft, format_address
 from sot_tui.screens.prompts.recipients import format_recipient_names
 from sot_tui.screens.prompts.sending import start_sending_draft
-from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.screens.window_state import WindowState
-
 
 _NAME_CELLS = 20
 _AGE_CELLS = 5
@@ -151,10 +150,7 @@ class DraftsScreen(BaseScreen[None]):
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
             StyledTextSpan(show.fit_to_width(show.FAILED if draft.send_error else "", 2), "warn"),
-            StyledTextSpan(
-                show.fit_to_width(show.sanitize(self._recipient_label(draft)), name_width),
-                "strong" if draft.send_error else "",
-            ),
+            fit_span(self._recipient_label(draft), name_width, "strong" if draft.send_error else ""),
             StyledTextSpan(
                 "  " + show.fit_to_width(show.sanitize(first_line), text_width), "" if draft.send_error else "dim"
             ),
@@ -197,7 +193,7 @@ class DraftsScreen(BaseScreen[None]):
         if self._is_prompt_for_removed_agents(draft):
             self._pick_agent_and_reopen_as_prompt(draft)
         elif draft.is_prompt:
-            self._open_draft_in_prompt_box(draft)
+            self.window_state.on_open_prompt(draft)
         else:
             machine = self.window_state.machines.get(draft.sending_machine_name, self.window_state)
             self.app.push_screen(compose.ComposeScreen(machine, draft))
@@ -210,15 +206,11 @@ class DraftsScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def _pick_agent_and_reopen_as_prompt(self, draft: Draft) -> None:
         if recipient := await self.push_screen_and_await_result(AgentPicker(self.window_state)):
-            self._open_draft_in_prompt_box(await self.window_state.drafts.convert_to_prompt(draft, recipient))
-
-    def _open_draft_in_prompt_box(self, draft: Draft) -> None:
-        self.window_state.on_open_prompt(draft)
+            self.window_state.on_open_prompt(await self.window_state.drafts.convert_to_prompt(draft, recipient))
 
     def action_copy(self) -> None:
         if draft := self._selected_draft():
-            self.app.copy_to_clipboard(draft.text)
-            self.window_state.show_success(show.format_clipboard_notice("the draft"))
+            self.copy_with_notice(draft.text, "the draft")
 
     def action_send(self) -> None:
         """Send the selected draft. If it is a broadcast or is invalid, open it for editing instead."""
@@ -289,7 +281,7 @@ class AgentPicker(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content("Which agent is this prompt for?", "b"))
+            yield show.make_text_line("Which agent is this prompt for?", "b")
             yield LineList(self._paint_entry, id="agents")
             yield KeyHintLine(KeyContext.PICK_AGENT)
 
@@ -302,7 +294,7 @@ class AgentPicker(Dialog[str]):
         status = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
-            StyledTextSpan(show.fit_to_width(show.sanitize(line.label.name_and_title), cells)),
+            fit_span(line.label.name_and_title, cells),
             StyledTextSpan(show.fit_to_width(f" {status}", width - cells - 2), "dim"),
         )
 

@@ -215,9 +215,9 @@ class SendWhenDialog(Dialog[StartCondition | None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content("When shall the prompt be sent?", "b"))
+            yield show.make_text_line("When shall the prompt be sent?", "b")
             yield TextField(self._text, "now", id="when", compact=True)
-            yield show.SanitizedTextWidget(show.make_sanitized_content(EXAMPLES, "$second"), id="when-note")
+            yield show.make_text_line(EXAMPLES, "$second", id="when-note")
             yield KeyHintLine(KeyContext.SEND_WHEN)
 
     @on(Input.Submitted)
@@ -226,4 +226,4 @@ class SendWhenDialog(Dialog[StartCondition | None]):
         try:
             self.dismiss(self._current if text == self._text else parse_condition(text, self.window_state.now()))
         except UsageError as error:
-            self.set_widget_text("when-note", show.make_sanitized_content(error.message, "$error"))
+            self.set_widget_line("when-note", error.message, "$error")

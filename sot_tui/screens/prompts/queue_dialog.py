@@ -71,9 +71,7 @@ class PromptQueueDialog(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(
-                show.make_sanitized_content(f"Queue of {self._agent_name}", "b"), id="queue-title"
-            )
+            yield show.make_text_line(f"Queue of {self._agent_name}", "b", id="queue-title")
             yield show.SanitizedTextWidget(id="queue-state")
             yield self._list
             yield self._preview
@@ -102,12 +100,10 @@ class PromptQueueDialog(Dialog[None]):
             return
         queue = self._prompt_queue
         default_status = "One is sent after each finished turn" if queue.prompts else "Nothing is queued"
-        self.set_widget_text(
+        self.set_widget_line(
             "queue-state",
-            show.make_sanitized_content(
-                bar.explain_why_prompt_queue_is_waiting(queue, self.window_state.now()) or default_status,
-                "b" if queue.paused else "$second",
-            ),
+            bar.explain_why_prompt_queue_is_waiting(queue, self.window_state.now()) or default_status,
+            "b" if queue.paused else "$second",
         )
         self._list.set_line_keys([prompt.id for prompt in queue.prompts])
         self._list.repaint()
@@ -272,9 +268,7 @@ class PromptQueueDialog(Dialog[None]):
         if await self.push_screen_and_await_result(
             ConfirmDialog(self.window_state, "Remove this prompt from the queue?", lines, Dangerous("Remove"))
         ):
-            self.window_state.show_success_or_error(
-                await self.window_state.client.run_command(RemovePrompt(prompt.id)), "Removed the prompt"
-            )
+            await self.window_state.run_and_report(RemovePrompt(prompt.id), "Removed the prompt")
 
     @work(group=OPENING, exit_on_error=False)
     async def action_pause(self) -> None:
@@ -285,5 +279,4 @@ class PromptQueueDialog(Dialog[None]):
         self.window_state.show_success_or_error(outcome, "Paused the queue" if pause else "Resumed the queue")
 
     def action_copy(self) -> None:
-        self.app.copy_to_clipboard(show.sanitize_for_editing(self._selected_prompt().text))
-        self.window_state.show_success(show.format_clipboard_notice("the prompt"))
+        self.copy_with_notice(show.sanitize_for_editing(self._selected_prompt().text), "the prompt")

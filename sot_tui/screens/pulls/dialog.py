@@ -60,6 +60,7 @@ class PullRequestDialog(YesNoDialog[None]):
     WHERE = KeyContext.PULL_REQUEST
     AUTO_FOCUS = "#pull-back"
     OFFERS = True
+    SCROLLED = "pull-details"
 
     def __init__(
         self,
@@ -181,7 +182,7 @@ class PullRequestDialog(YesNoDialog[None]):
             return
         plan, width = self._plan, self.usable_width(_MAX_WIDTH) - 1
         heading = self.window_state.prefix_title_with_machine(plan.heading if plan else "Pull request")
-        self.set_widget_text("pull-heading", show.make_sanitized_content(heading, "b"))
+        self.set_widget_line("pull-heading", heading, "b")
         editable = plan if not self._output else None
         shown = dict.fromkeys(("title", "body", "as"), bool(editable and editable.opens))
         shown |= {"how": bool(editable and editable.merge_methods), "then": bool(editable and editable.details_if_kept)}
@@ -305,9 +306,3 @@ class PullRequestDialog(YesNoDialog[None]):
         self.focus_next()
 
     action_complete = action_down
-
-    def action_page_up(self) -> None:
-        self.get_cached_child("pull-details", MustReadTextView).scroll_page_up(animate=False)
-
-    def action_page_down(self) -> None:
-        self.get_cached_child("pull-details", MustReadTextView).scroll_page_down(animate=False)

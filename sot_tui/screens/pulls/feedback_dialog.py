@@ -37,6 +37,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
     WHERE = KeyContext.FEEDBACK
     AUTO_FOCUS = "#feedback-back"
     OFFERS = True
+    SCROLLED = "feedback-text"
 
     def __init__(self, window_state: WindowState, key: str) -> None:
         """Create the dialog for the agent whose key in the agent list is `key`."""
@@ -70,7 +71,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
         if job.feedback is None:
             self._show_status(job.sentence, is_error=True)
             return
-        self.set_widget_text("feedback-heading", show.make_sanitized_content(f"Send this to {line.caption}?", "b"))
+        self.set_widget_line("feedback-heading", f"Send this to {line.caption}?", "b")
         lines = map(show.sanitize, job.feedback.text.split("\n"))
         content = Content("\n").join(Content.styled(text, "" if text.startswith(">") else "$second") for text in lines)
         self.get_cached_child("feedback-text", MustReadTextView).set_content(content)
@@ -130,15 +131,3 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
         if self._feedback:
             self.app.copy_to_clipboard(self._feedback.text)
             self._show_status(show.format_clipboard_notice("the prompt"), is_error=False)
-
-    def action_up(self) -> None:
-        self.get_cached_child("feedback-text", MustReadTextView).scroll_up(animate=False)
-
-    def action_down(self) -> None:
-        self.get_cached_child("feedback-text", MustReadTextView).scroll_down(animate=False)
-
-    def action_page_up(self) -> None:
-        self.get_cached_child("feedback-text", MustReadTextView).scroll_page_up(animate=False)
-
-    def action_page_down(self) -> None:
-        self.get_cached_child("feedback-text", MustReadTextView).scroll_page_down(animate=False)

@@ -242,7 +242,8 @@ class AgentPane(Horizontal):
                     self._format_recent_messages(line, width),
                 ]
             )
-        self._set_or_hide_label("known", placeholder)
+        self._labels["known"].display = bool(placeholder)
+        self._labels["known"].set_content(placeholder)
         if placeholder:  # otherwise every change of an age would repaint the whole pane
             needed = placeholder.get_height({}, max(1, self._labels["card"].size.width - 1)) + 1
             self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
@@ -285,10 +286,6 @@ class AgentPane(Horizontal):
         if self._line and self.shows_result:
             rows = self.size.height - 1 - self.has_class("beside")
             self.result.show_result(self._window_state, self._line, width - 1, rows)
-
-    def _set_or_hide_label(self, name: str, content: Content) -> None:
-        self._labels[name].display = bool(content)
-        self._labels[name].set_content(content)
 
     def _format_view_status_for_header(self, asked: ShownQuestionState) -> str:
         view, snapshot = self.view, self.view.snapshot

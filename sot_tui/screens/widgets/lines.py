@@ -20,14 +20,13 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.screens import actions
+from sot_tui.screens import actions, show
 from sot_tui.screens.show import cell_width as cells
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
     from textual import events
     from textual.binding import BindingType
-
 
 CLICK_GRACE_SECS = 0.4
 """For this long after lines move, a click may still be aimed at the old line (human reaction time)."""
@@ -40,6 +39,11 @@ class StyledTextSpan(NamedTuple):
 
     text: str
     part: str = ""
+
+
+def fit_span(text: str, cells: int, part: str = "") -> StyledTextSpan:
+    """Return untrusted text as a span of exactly `cells` cells."""
+    return StyledTextSpan(show.fit_to_width(show.sanitize(text), cells), part)
 
 
 class LineNumberKeys(Sequence[str]):
