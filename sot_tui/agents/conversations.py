@@ -49,12 +49,9 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
     Returns None if the id file does not exist, and "" if it holds no valid id, as when no conversation has begun yet.
     Raises OSError if it cannot be read.
     """
-    try:
-        stored_id = (
-            home.disk.read_with_size_limit(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
-        )
-    except FileNotFoundError:
+    if (stored := home.disk.read_if_exists(f"{row_folder}/{FILE}.{agent}", 1024)) is None:
         return None
+    stored_id = stored.decode("ascii", "replace").strip()
     return stored_id if is_valid_conversation_id(stored_id) else ""
 
 
@@ -101,12 +98,7 @@ def read_stored_agent_config_folder(home: CommHome, row_folder: str, agent: str)
 
     Raises OSError.
     """
-    try:
-        return os.fsdecode(home.disk.read_with_size_limit(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace(
-            "\0", ""
-        )
-    except FileNotFoundError:
-        return ""
+    return os.fsdecode(home.disk.read_if_exists(f"{row_folder}/{FILE}-folder.{agent}", 8192) or b"").replace("\0", "")
 
 
 def _write_file_in_row_folder(home: CommHome, row_folder: str, name: str, text: str) -> None:

@@ -11,7 +11,7 @@ import sys
 import time
 from contextlib import suppress
 
-from sot_tui.base import about, paths
+from sot_tui.base import about, log_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -94,13 +94,4 @@ def _append_log_entry(log: str, title: str, trace: str) -> None:
     data = f"{format_timestamp(time.time())} {title} ({versions}, pid {os.getpid()})\n{trace}\n".encode(
         errors="replace"
     )
-    disk = Disk()
-    paths.make_folder(disk, os.path.dirname(log))
-    with suppress(FileNotFoundError):
-        if disk.stat(log).st_size + len(data) > MAX_LOG_BYTES:
-            disk.rename(log, f"{log}.1")
-    descriptor = disk.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW)
-    try:
-        disk.write(descriptor, data)
-    finally:
-        disk.close(descriptor)
+    log_file.append_with_rotation(Disk(), log, data, MAX_LOG_BYTES, os.O_NOFOLLOW)

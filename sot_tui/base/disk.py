@@ -12,9 +12,13 @@ import errno
 import os
 import stat
 import sys
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends import procfs
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 FILE_MODE = 0o600
 """The mode of every file in the comm home (LAY-18)."""
@@ -24,6 +28,8 @@ FOLDER_MODE = 0o700
 MOUNTINFO = procfs.OWN_MOUNTS
 
 _CHUNK_BYTES = 1 << 20
+_LOCK_SH, _LOCK_EX, _LOCK_NB = 1, 2, 4
+"""The flags of flock(2), identical on Linux and macOS."""
 
 
 class NotRegularFileError(OSError):
@@ -42,19 +48,20 @@ class Disk:
     # -- Reading -------------------------------------------------------------------------------------------------------
 
     def read(self, path: str) -> bytes:
-        descriptor = self.open(path, os.O_RDONLY)
-        try:
+        with self.opened(path, os.O_RDONLY) as descriptor:
             return self.read_all(descriptor)
-        finally:
-            self.close(descriptor)
 
     def read_with_size_limit(self, path: str, limit: int) -> bytes:
         """Read a whole file. Raises OSError (EFBIG) if it is larger than `limit` bytes."""
-        descriptor = self.open(path, os.O_RDONLY)
-        try:
+        with self.opened(path, os.O_RDONLY) as descriptor:
             return self.read_all(descriptor, limit)
-        finally:
-            self.close(descriptor)
+
+    def read_if_exists(self, path: str, limit: int | None = None) -> bytes | None:
+        """Return None if the file is missing. Any other failure raises OSError."""
+        try:
+            return self.read(path) if limit is None else self.read_with_size_limit(path, limit)
+        except FileNotFoundError:
+            return None
 
     def open(self, path: str, flags: int) -> int:
         """Open a regular file without blocking. `O_CREAT` creates it with mode 0600.
@@ -83,6 +90,15 @@ class Disk:
                 os.close(descriptor)
                 raise
         return descriptor
+
+    @contextmanager
+    def opened(self, path: str, flags: int) -> Iterator[int]:
+        """Like `open`, but close the descriptor when the block ends."""
+        descriptor = self.open(path, flags)
+        try:
+            yield descriptor
+        finally:
+            self.close(descriptor)
 
     def _open_nonblocking(self, path: str, flags: int) -> int:
         try:
@@ -120,6 +136,14 @@ class Disk:
     def stat_following_links(self, path: str) -> os.stat_result:
         """Stat `path`, following symlinks."""
         return os.stat(path)
+
+    def fingerprint(self, path: str) -> tuple[int, int, int] | None:
+        """Return a value that changes when the file is written or replaced; None if it cannot be looked up."""
+        try:
+            status = self.stat_following_links(path)
+        except OSError:
+            return None
+        return status.st_ino, status.st_size, status.st_mtime_ns
 
     def exists(self, path: str) -> bool:
         """Return whether `path` exists, following symlinks."""
@@ -171,6 +195,10 @@ class Disk:
         while view:
             view = view[os.write(descriptor, view) :]
 
+    def append(self, path: str, data: bytes, flags: int = 0) -> None:
+        with self.opened(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | flags) as descriptor:
+            self.write(descriptor, data)
+
     def flush(self, descriptor: int) -> None:
         """Flush a file's data and essential metadata to the device. On macOS, flush the drive's cache too."""
         if sys.platform == "darwin":
@@ -214,8 +242,7 @@ class Disk:
                 self.chmod(temp_path, mode)
             self.rename(temp_path, path)
         except OSError:
-            with suppress(OSError):  # a leftover temp file is harmless
-                self.unlink(temp_path)
+            self.discard(temp_path)
             raise
 
     def truncate(self, descriptor: int, length: int) -> None:
@@ -231,6 +258,11 @@ class Disk:
 
     def unlink(self, path: str) -> None:
         os.unlink(path)
+
+    def discard(self, path: str) -> None:
+        """Remove a file that does no harm if it stays. Errors are ignored."""
+        with suppress(OSError):
+            self.unlink(path)
 
     def mkdir(self, path: str) -> None:
         """Create a folder with mode 0700."""
@@ -251,6 +283,14 @@ class Disk:
 
         fcntl.flock(descriptor, operation)
 
+    def try_lock(self, descriptor: int, *, shared: bool = False) -> bool:
+        """Lock a file without waiting. Return False if another descriptor has locked it."""
+        try:
+            self.lock(descriptor, (_LOCK_SH if shared else _LOCK_EX) | _LOCK_NB)
+        except BlockingIOError:
+            return False
+        return True
+
 
 def create_temp_file(disk: Disk, temp_path: str) -> int:
     """Create a temp file exclusively with mode 0600, first removing any leftover file or symlink at the path."""
@@ -264,11 +304,8 @@ def create_temp_file(disk: Disk, temp_path: str) -> int:
 
 def read_first_bytes(disk: Disk, path: str, count: int, flags: int = 0) -> bytes:
     """Return at most the first `count` bytes of a file."""
-    descriptor = disk.open(path, os.O_RDONLY | flags)
-    try:
+    with disk.opened(path, os.O_RDONLY | flags) as descriptor:
         return disk.read_at(descriptor, count, 0)
-    finally:
-        disk.close(descriptor)
 
 
 class _MountChangeCounter:

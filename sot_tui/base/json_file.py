@@ -95,12 +95,9 @@ class JsonFile(NamedTuple):
     def hold_lock(self, *, wait: bool = True) -> Iterator[None]:
         """Hold an exclusive cross-process lock during a read-modify-write. Raises OSError."""
         paths.make_folder(self.disk, os.path.dirname(self.path))
-        lock = self.disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT)
-        try:
+        with self.disk.opened(f"{self.path}.lock", os.O_RDWR | os.O_CREAT) as lock:
             self.disk.lock(lock, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
             yield
-        finally:
-            self.disk.close(lock)
 
 
 def expect_type(expected_type: type[T], value: object) -> T:

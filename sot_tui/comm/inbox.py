@@ -332,7 +332,11 @@ def read_inbox_and_cursor_fingerprint(home: CommHome, handle: str) -> tuple[obje
 
     It costs only two stat calls.
     """
-    return (*_file_fingerprint(home, home.inbox_path(handle)), *_file_fingerprint(home, home.cursor_path(handle)))
+    return tuple(
+        part
+        for path in (home.inbox_path(handle), home.cursor_path(handle))
+        for part in home.disk.fingerprint(path) or ()
+    )
 
 
 class _UnreadRange(NamedTuple):
@@ -511,11 +515,3 @@ def _make_missing_folder(home: CommHome, path: str) -> bool:
     except OSError:
         return False
     return True
-
-
-def _file_fingerprint(home: CommHome, path: str) -> tuple[int, int, int] | tuple[()]:
-    try:
-        status = home.disk.stat(path)
-    except OSError:
-        return ()
-    return (status.st_ino, status.st_size, status.st_mtime_ns)

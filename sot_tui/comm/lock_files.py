@@ -93,7 +93,7 @@ def create_lock_by_hard_link(home: CommHome, identity: LockHolderIdentity, targe
             disk.close(descriptor)
     except OSError as error:
         if temp:
-            unlink_quietly(home, temp)
+            home.disk.discard(temp)
         why = f"its record could not be written in {home.path}: {format_os_error(error)}"
         return HardLinkResult(error=why, permanent=error.errno not in TRANSIENT_ERRORS)
     notify_test_of_race_point("lock.recorded")
@@ -103,7 +103,7 @@ def create_lock_by_hard_link(home: CommHome, identity: LockHolderIdentity, targe
     except OSError as error:
         return _hard_link_result_from_error(home, temp, target, error)
     finally:
-        unlink_quietly(home, temp)
+        home.disk.discard(temp)
 
 
 def _hard_link_result_from_error(home: CommHome, temp: str, target: str, error: OSError) -> HardLinkResult:
@@ -176,14 +176,6 @@ def read_file_fingerprint(home: CommHome, path: str) -> tuple[int, int, int] | N
 def reclaim_marker_path(home: CommHome, record: ProcessRecord) -> str:
     """Return the path of the marker file that a process must create before it removes a dead holder's lock."""
     return f"{home.path}/{MARKER_PREFIX}{record.id_for_file_names}"
-
-
-def unlink_quietly(home: CommHome, path: str) -> None:
-    """Remove a file, ignoring errors."""
-    try:
-        home.disk.unlink(path)
-    except OSError:
-        return  # nothing waits for this file, and the next user of the name recreates it
 
 
 class LockHolderIdentity(NamedTuple):

@@ -331,8 +331,7 @@ def _write_lock_manager_file(home: CommHome, own_manager: str, *, replace: bool)
     except FileExistsError:
         return False
     finally:
-        with suppress(OSError):  # already renamed, or a harmless leftover
-            disk.unlink(temp_path)
+        disk.discard(temp_path)
     return True
 
 

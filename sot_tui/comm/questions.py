@@ -142,9 +142,7 @@ def read_replied_question_ids(home: CommHome, handle: str, kinds: Sequence[str] 
     `kinds` selects which replies count: by default answers, but not notices that a question went unanswered.
     """
     try:
-        marks = home.disk.read(reply_log_path(home, handle)).decode(errors="replace")
-    except FileNotFoundError:
-        return set()
+        marks = (home.disk.read_if_exists(reply_log_path(home, handle)) or b"").decode(errors="replace")
     except OSError as error:
         raise UnreadableError(f"{reply_log_path(home, handle)} could not be read: {error.strerror}") from error
     return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID_PATTERN})\n", marks))

@@ -15,7 +15,6 @@ from sot_tui.base.clock import format_timestamp, is_last_seen_recent, read_env_s
 from sot_tui.base.disk import create_temp_file
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.race_points import notify_test_of_race_point
-from sot_tui.comm.lock_files import unlink_quietly
 from sot_tui.comm.registry_json import (
     Registry as Registry,
     RegistryEntries as RegistryEntries,
@@ -273,13 +272,13 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
         notify_test_of_race_point("registry.flushed")
         failure = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
         if not is_lock_still_held(home, lock):
-            unlink_quietly(home, temp)
+            home.disk.discard(temp)
             return NOT_WRITTEN
         disk.rename(temp, home.registry_path)
     except OSError as error:
         if _registry_file_equals(home, data):
             return ""
-        unlink_quietly(home, temp)
+        home.disk.discard(temp)
         return failure.format(_describe_error(error))
     notify_test_of_race_point("registry.renamed")
     return ""

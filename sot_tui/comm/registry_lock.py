@@ -31,7 +31,6 @@ from sot_tui.comm.lock_files import (
     read_lock_file,
     read_registry_lock_age,
     reclaim_marker_path,
-    unlink_quietly,
 )
 from sot_tui.comm.lock_messages import (
     RELEASED,
@@ -191,7 +190,7 @@ def release_registry_lock(home: CommHome, held: HeldRegistryLock) -> None:
     """
     try:
         if is_lock_still_held(home, held):
-            unlink_quietly(home, home.registry_lock_path)
+            home.disk.discard(home.registry_lock_path)
     finally:
         _thread_mutex.release()
     notify_test_of_race_point("lock.released")
@@ -324,7 +323,7 @@ class _RegistryLockAcquirer:
         if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
-            unlink_quietly(self.home, reclaim_marker_path(self.home, self.own_record))
+            self.home.disk.discard(reclaim_marker_path(self.home, self.own_record))
         if content.state is LockFileState.FREE:
             return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)
         return _StaleLockRemoved(holder)

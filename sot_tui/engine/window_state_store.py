@@ -347,18 +347,12 @@ class WindowStateStore:
             return b""
 
     def _read_first_bytes(self, path: str, count: int) -> bytes:
-        descriptor = self._disk.open(path, os.O_RDONLY)
-        try:
+        with self._disk.opened(path, os.O_RDONLY) as descriptor:
             return self._disk.read_at(descriptor, count, 0)
-        finally:
-            self._disk.close(descriptor)
 
     def _append_to_file(self, path: str, line: str) -> None:
-        descriptor = self._disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-        try:
+        with self._disk.opened(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND) as descriptor:
             self._disk.write(descriptor, line.encode())
-        finally:
-            self._disk.close(descriptor)
 
     def _replace_file(self, path: str, data: bytes) -> None:
         temp_path = f"{path}.{self._home.procs.pid()}.{self._home.procs.next_temp_file_number()}"

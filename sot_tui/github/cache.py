@@ -91,13 +91,8 @@ class PullRequestCache:
             else contents
         )
 
-    def read_inode_and_mtime(self) -> tuple[int, int] | None:
-        """Return a value that changes whenever the file is written, or None if there is no file."""
-        try:
-            status = os.stat(self._file.path)
-        except OSError:
-            return None
-        return status.st_ino, status.st_mtime_ns
+    def fingerprint(self) -> tuple[int, ...] | None:
+        return self._file.disk.fingerprint(self._file.path)
 
     @contextmanager
     def edit_under_lock(self) -> Iterator[PullRequestCacheContents]:

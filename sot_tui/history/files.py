@@ -158,11 +158,8 @@ class TranscriptArchive:
     def is_headless_conversation(self, file: TranscriptFile) -> bool:
         """Return whether a script ran the conversation, as with `claude -p`, and nobody continued it in a terminal."""
         try:
-            descriptor = self.home.disk.open(file.path, os.O_RDONLY)
-            try:
+            with self.home.disk.opened(file.path, os.O_RDONLY) as descriptor:
                 ends = [os.pread(descriptor, _CHUNK_BYTES, offset) for offset in {0, max(0, file.size - _CHUNK_BYTES)}]
-            finally:
-                os.close(descriptor)
         except OSError:
             return False
         origins = [origin for data in ends for origin in re.findall(file.source.format.origin, data)]
@@ -186,8 +183,7 @@ class TranscriptArchive:
 
     def _read_line_batches(self, file: TranscriptFile) -> Iterator[list[bytes]]:
         """Yield a file's lines in batches. A line that is too long is replaced by an empty one."""
-        descriptor = self.home.disk.open(file.path, os.O_RDONLY)
-        try:
+        with self.home.disk.opened(file.path, os.O_RDONLY) as descriptor:
             partial_line: list[bytes] = []
             while not self.stopped:
                 chunk = os.read(descriptor, _CHUNK_BYTES)
@@ -203,8 +199,6 @@ class TranscriptArchive:
                 if rest and (lines or not is_too_long):
                     partial_line.append(rest)
                 yield lines
-        finally:
-            os.close(descriptor)
 
     def describe_skipped_files(self) -> str:
         """Return a message about the files that could not be read in full, or "" if there were none."""

@@ -180,16 +180,16 @@ def _back_up_and_replace_file(home: CommHome, path: str, original: bytes | None,
             mode = stat.S_IMODE(disk.stat(path).st_mode)
             backup = _write_backup(home, path, original, mode)
             disk.chmod(temp_path, mode)
-        if _read_if_exists(home, path) != original:
-            _remove_quietly(home, backup)
-            _remove_quietly(home, temp_path)
+        if home.disk.read_if_exists(path) != original:
+            home.disk.discard(backup)
+            home.disk.discard(temp_path)
             return None
         disk.rename(temp_path, path)
     except OSError:
         # A file server may retry a rename that succeeded, and report the retry's error.
         if not _does_file_content_equal(home, path, data):
-            _remove_quietly(home, temp_path)
-            _remove_quietly(home, backup)
+            home.disk.discard(temp_path)
+            home.disk.discard(backup)
             raise
     with suppress(OSError):  # the rename is done; at worst a crash restores the old contents
         disk.flush_folder(folder)
@@ -214,17 +214,10 @@ def _write_backup(home: CommHome, path: str, original: bytes, mode: int) -> str:
                 disk.close(descriptor)
             disk.chmod(backup, mode)
         except OSError:
-            _remove_quietly(home, backup)
+            home.disk.discard(backup)
             raise
         return backup
     raise FileExistsError(0, "its backups could not be told apart", base)
-
-
-def _read_if_exists(home: CommHome, path: str) -> bytes | None:
-    try:
-        return home.disk.read(path)
-    except FileNotFoundError:
-        return None
 
 
 def _does_file_content_equal(home: CommHome, path: str, data: bytes) -> bool:
@@ -232,12 +225,6 @@ def _does_file_content_equal(home: CommHome, path: str, data: bytes) -> bool:
         return home.disk.read(path) == data
     except OSError:
         return False
-
-
-def _remove_quietly(home: CommHome, path: str) -> None:
-    if path:
-        with suppress(OSError):  # a leftover file is harmless
-            home.disk.unlink(path)
 
 
 def explain_json_error(data: bytes) -> str | None:

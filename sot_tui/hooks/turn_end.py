@@ -212,7 +212,7 @@ def discard_unsent_notice_files(home: CommHome, hold: ContinueTurnDecision) -> N
     Call it if the notice could not be printed, since the agent then never saw it.
     """
     for staged in hold.staged_files:
-        scratch.discard_staged_file(home, staged)
+        home.disk.discard(staged.path)
 
 
 def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
@@ -273,7 +273,7 @@ def _prepare_to_extend_turn(
     staged_files = tuple(staged for staged in attempts if staged is not None)
     if end.held_before and len(staged_files) < len(notice.state_files):
         for staged in staged_files:
-            scratch.discard_staged_file(home, staged)
+            home.disk.discard(staged.path)
         return None
     if end.session and end.transcript:
         # Recorded first, so that the transcript reader does not take the notice for the start of a turn.

@@ -10,10 +10,8 @@ and the gap is reported. A partial line is held until it is complete.
 
 from __future__ import annotations
 
-import errno
 import os
 import re
-import stat
 from contextlib import suppress
 from enum import Enum
 
@@ -203,11 +201,12 @@ class DecisionLogFollower:
 
     def _open_log(self, path: str) -> _OpenLogFile | None:
         try:
-            descriptor = self._home.disk.open(path, os.O_RDONLY | os.O_NONBLOCK)  # opening a FIFO would block
+            descriptor = self._home.disk.open(path, os.O_RDONLY)
         except FileNotFoundError:
             return None
         try:
-            return _OpenLogFile(descriptor, _get_file_device_and_inode(self._home.disk.fstat(descriptor)), 0)
+            status = self._home.disk.fstat(descriptor)
+            return _OpenLogFile(descriptor, (status.st_dev, status.st_ino), 0)
         except OSError:
             self._home.disk.close(descriptor)
             raise
@@ -229,12 +228,6 @@ class DecisionLogFollower:
         self._pending += [
             entry for line in data[:complete_bytes].split(b"\n") if (entry := parse_decision_feed_entry(line))
         ]
-
-
-def _get_file_device_and_inode(status: os.stat_result) -> tuple[int, int]:
-    if not stat.S_ISREG(status.st_mode):
-        raise OSError(errno.EINVAL, "it is no file")
-    return status.st_dev, status.st_ino
 
 
 def parse_decision_feed_entry(line: bytes) -> DecisionFeedEntry | None:

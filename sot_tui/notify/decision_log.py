@@ -7,11 +7,11 @@ cannot be written.
 
 from __future__ import annotations
 
-import json
 import os
-from contextlib import suppress
+import time
 
 from sot_tui.base import paths
+from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -38,9 +38,6 @@ DRY_RUN_REASON = "dry run"
 """The composition error of a dry run. Only completions have it, since no other event is composed."""
 DRY_RUN = "dry_run"
 """The key that marks every entry of a dry run. It has the same name in the request frame."""
-
-_LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
-"""flock(2) flags, identical on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
 class PushSendResult(NamedTuple):
@@ -99,11 +96,7 @@ def append_decision_log_entry(home: CommHome, state_dir: str, event: NotifyEvent
     try:
         paths.make_folder(home.disk, state_dir)
         _rotate_log_if_large(home, path)
-        descriptor = home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-        try:
-            home.disk.write(descriptor, line)
-        finally:
-            home.disk.close(descriptor)
+        home.disk.append(path, line)
     except OSError:
         return False
     return True
@@ -140,7 +133,7 @@ def _encode_entry(home: CommHome, event: NotifyEvent, entry: DecisionLogEntry) -
     record: dict[str, object] = {**fields, **{name: value for name, value in optional.items() if value}}
     if entry.dry_run:
         record[DRY_RUN] = True
-    return json.dumps(record, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
+    return encode_compact(record).encode("utf-8") + b"\n"
 
 
 def _rotate_log_if_large(home: CommHome, path: str) -> None:
@@ -150,20 +143,12 @@ def _rotate_log_if_large(home: CommHome, path: str) -> None:
             return
     except FileNotFoundError:
         return
-    descriptor = home.disk.open(path, os.O_RDONLY)
-    try:
-        with suppress(BlockingIOError):
-            home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
-            # Another writer may have rotated it already, in which case the path names a new file.
-            ours, on_disk = home.disk.fstat(descriptor), home.disk.stat(path)
-            if (ours.st_dev, ours.st_ino) == (on_disk.st_dev, on_disk.st_ino):
-                home.disk.rename(path, f"{path}.1")
-    finally:
-        home.disk.close(descriptor)
+    with home.disk.opened(path, os.O_RDONLY) as descriptor:
+        # Another writer may have rotated it already, in which case the path names a new file.
+        if home.disk.try_lock(descriptor) and os.path.samestat(home.disk.fstat(descriptor), home.disk.stat(path)):
+            home.disk.rename(path, f"{path}.1")
 
 
 def _format_timestamp(seconds: float) -> str:
-    import time  # noqa: PLC0415  (only needed when writing)
-
     micros = round(seconds * 1_000_000)
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(micros // 1_000_000)) + f".{micros % 1_000_000:06d}Z"

@@ -117,14 +117,13 @@ def read_label_record(home: CommHome, state_dir: str, harness: str, session: str
     try:
         if not _has_private_label_folder(home, state_dir, f"{state_dir}/{FOLDER}"):
             return None
-        descriptor = home.disk.open(_get_label_record_path(state_dir, harness, session), os.O_RDONLY | os.O_NOFOLLOW)
-        try:
+        with home.disk.opened(
+            _get_label_record_path(state_dir, harness, session), os.O_RDONLY | os.O_NOFOLLOW
+        ) as descriptor:
             status = home.disk.fstat(descriptor)
             if stat.S_IMODE(status.st_mode) != 0o600 or status.st_uid != os.getuid():
                 raise SessionLabelStoreError
             data = home.disk.read_all(descriptor, MAX_FILE_BYTES)
-        finally:
-            home.disk.close(descriptor)
     except FileNotFoundError:
         return None
     except OSError as error:

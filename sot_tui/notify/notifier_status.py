@@ -8,6 +8,7 @@ status never includes the topic's address, the token or the text of a push.
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decision_feed, decision_log, quiet, rate_limit, running_senders as serving, server, settings
@@ -88,16 +89,9 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
 
 
 def _read_last_push_result(home: CommHome, path: str) -> LastPushResult | None:
-    try:
-        descriptor = home.disk.open(path, os.O_RDONLY)
-    except OSError:
-        return None
-    try:
+    data = b""
+    with suppress(OSError), home.disk.opened(path, os.O_RDONLY) as descriptor:
         data = home.disk.read_at(descriptor, LOG_BYTES, max(0, home.disk.size(descriptor) - LOG_BYTES))
-    except OSError:
-        return None
-    finally:
-        home.disk.close(descriptor)
     for line in reversed(data.split(b"\n")):
         decision = decision_feed.parse_push_decision(line)
         if decision is not None and decision.outcome in _PUSH_OUTCOMES and decision.timestamp:

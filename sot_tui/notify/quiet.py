@@ -10,8 +10,9 @@ A push that cannot be queued is sent at once rather than lost.
 
 from __future__ import annotations
 
-import json
 import os
+import time
+from contextlib import contextmanager, suppress
 
 from sot_tui.base import config, jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -20,7 +21,7 @@ from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from sot_tui.base.config import Config
     from sot_tui.comm.home import CommHome
@@ -41,8 +42,6 @@ RELEASE_SECS = 15.0
 """How often the notify server checks whether quiet hours are over."""
 
 _WAIT_POLL_SECS = 0.05
-_LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
-"""flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 
 
 class QuietHours(NamedTuple):
@@ -78,8 +77,6 @@ def should_hold_for_quiet_hours(hours: QuietHours | None, urgency: str, minute: 
 
 def to_minutes_since_local_midnight(seconds: float) -> int:
     """Convert a Unix time to minutes since local midnight."""
-    import time  # noqa: PLC0415  (only needed with quiet hours)
-
     shown = time.localtime(seconds)
     return shown.tm_hour * 60 + shown.tm_min
 
@@ -137,16 +134,11 @@ class HeldPushQueue:
 
     def queue_for_digest(self, notice: PushNotification) -> bool:
         """Queue a push for the digest. Return whether that succeeded."""
-        line = json.dumps(notice._asdict(), ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
+        line = jsonline.encode_compact(notice._asdict()).encode("utf-8", "replace")
         try:
             paths.make_folder(self._home.disk, self._state_dir)
-            lock = self._acquire_lock(WAIT_SECS)
-            if lock is None:
-                return False
-            try:
-                return self._append_line_to_queue_file(line)
-            finally:
-                self._home.disk.close(lock)
+            with self._try_lock(WAIT_SECS) as is_locked:
+                return is_locked and self._append_line_to_queue_file(line)
         except OSError:
             return False
 
@@ -166,11 +158,8 @@ class HeldPushQueue:
         """
         if not self._home.disk.exists(self.path) or self.is_in_quiet_hours():
             return None
-        lock = self._acquire_lock(0.0)
-        if lock is None:
-            return None  # another process is sending the digest
-        try:
-            notices = self._read_held_pushes()
+        with self._try_lock(0.0) as is_locked:
+            notices = self._read_held_pushes() if is_locked else []  # or another process is sending the digest
             if not notices:
                 return None
             digest = build_digest_of_held_pushes(notices, host, about and "by the server's limit")
@@ -182,49 +171,37 @@ class HeldPushQueue:
                 self._home, self._state_dir, about or engine_pushes.DIGEST, digest, sent
             )
             return DigestSendResult(len(notices), digest, sent.delivered)
-        finally:
-            self._home.disk.close(lock)
 
-    def _acquire_lock(self, wait_secs: float) -> int | None:
-        """Lock the queue and return the lock's descriptor, or None if the lock is not acquired within `wait_secs`."""
+    @contextmanager
+    def _try_lock(self, wait_secs: float) -> Iterator[bool]:
+        """Lock the queue for the block. Yields False if the lock is not acquired within `wait_secs`."""
         disk, clock = self._home.disk, self._home.clock
-        descriptor = disk.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
-        deadline = clock.monotonic() + wait_secs
-        try:
-            while True:
-                try:
-                    disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
-                except BlockingIOError:
-                    if clock.monotonic() >= deadline:
-                        disk.close(descriptor)
-                        return None
-                    clock.sleep(_WAIT_POLL_SECS)
-                else:
-                    return descriptor
-        except OSError:
-            disk.close(descriptor)
-            raise
+        with disk.opened(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW) as descriptor:
+            deadline = clock.monotonic() + wait_secs
+            while not (is_locked := disk.try_lock(descriptor)) and clock.monotonic() < deadline:
+                clock.sleep(_WAIT_POLL_SECS)
+            yield is_locked
 
     def _append_line_to_queue_file(self, line: bytes) -> bool:
         disk = self._home.disk
-        descriptor = disk.open(self.path, os.O_RDWR | os.O_APPEND | os.O_CREAT)
-        try:
+        with disk.opened(self.path, os.O_RDWR | os.O_APPEND | os.O_CREAT) as descriptor:
             size = disk.size(descriptor)
             if size + len(line) >= FILE_BYTES:
                 return False
             lacks_newline = size and disk.read_at(descriptor, 1, size - 1) != b"\n"
             disk.write(descriptor, (b"\n" if lacks_newline else b"") + line + b"\n")
             disk.flush(descriptor)
-        finally:
-            disk.close(descriptor)
         return True
 
     def _read_held_pushes(self) -> list[PushNotification]:
-        try:
-            data = self._home.disk.read_with_size_limit(self.path, FILE_BYTES)
-        except FileNotFoundError:
-            return []
-        return [notice for line in data.split(b"\n") if (notice := _parse_held_push(line)) is not None]
+        """Skips invalid lines, such as one left unfinished by a crash."""
+        from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (most hooks never send a digest)
+
+        notices = []
+        for line in (self._home.disk.read_if_exists(self.path, FILE_BYTES) or b"").split(b"\n"):
+            with suppress(jsonline.StrictJsonError, ValueError):
+                notices.append(decode_stored(PushNotification, jsonline.decode_object(line)))
+        return notices
 
 
 class _SettingsReloadingPushQueue(HeldPushQueue):
@@ -245,13 +222,3 @@ class _SettingsReloadingPushQueue(HeldPushQueue):
 def open_held_push_queue(home: CommHome, environ: Mapping[str, str], state_dir: str) -> HeldPushQueue:
     """Return the queue of held pushes, following the quiet hours in the user's current settings."""
     return _SettingsReloadingPushQueue(home, environ, state_dir)
-
-
-def _parse_held_push(line: bytes) -> PushNotification | None:
-    """Parse a line of the queue. Return None if it is invalid, such as one left unfinished by a crash."""
-    try:
-        fields = jsonline.decode_object(line)
-    except jsonline.StrictJsonError:
-        return None
-    values = [fields.get(name) for name in PushNotification._fields]
-    return PushNotification(*map(str, values)) if all(isinstance(value, str) for value in values) else None

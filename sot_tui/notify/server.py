@@ -42,8 +42,6 @@ MAX_CONNECTIONS = 256
 
 _ACTIVATION_FD = 3
 """The first descriptor passed by socket activation (sd_listen_fds(3))."""
-_LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
-"""flock(2) flags. Defined here so that only `Disk` imports fcntl."""
 _CHUNK = 65536
 _RECORD_BYTES = 256
 _QUIET_SECS = 0.005
@@ -167,13 +165,13 @@ def _require_private_folder(home: CommHome, folder: str) -> None:
 def _acquire_notify_socket_lock(home: CommHome, path: str, process_kind: str) -> int:
     descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
     try:
-        home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
-    except BlockingIOError as error:
-        home.disk.close(descriptor)
-        raise NotifySocketInUse("another notifyd is running") from error
+        is_locked = home.disk.try_lock(descriptor)
     except OSError:
         home.disk.close(descriptor)
         raise
+    if not is_locked:
+        home.disk.close(descriptor)
+        raise NotifySocketInUse("another notifyd is running")
     pid = home.procs.pid()
     with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)

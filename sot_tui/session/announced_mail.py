@@ -49,16 +49,13 @@ def try_claim_unread_mail_notice(home: CommHome, session: str, count: inbox.Unre
     """
     try:
         paths.make_folder(home.disk, home.state_folder)
-        descriptor = home.disk.open(
+        with home.disk.opened(
             f"{home.state_folder}/{mail_notice_record_file_name(session)}", os.O_RDWR | os.O_CREAT
-        )
-        try:
+        ) as descriptor:
             home.disk.lock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             return has_mail_since_last_notice(home, session, count) and scratch.write_file(
                 home, mail_notice_record_file_name(session), str(count.total)
             )
-        finally:
-            home.disk.close(descriptor)
     except OSError:
         return False
 

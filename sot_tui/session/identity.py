@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import stat
+from contextlib import suppress
 from enum import Enum
 
 from sot_tui.agents.sessions.linked_worktrees import is_claude_worktree_of
@@ -288,11 +289,9 @@ def _is_valid_dot_git(home: CommHome, path: str) -> bool:
 
 
 def _is_same_folder(home: CommHome, path: str, other_path: str) -> bool:
-    try:
-        first, second = home.disk.stat_following_links(path), home.disk.stat_following_links(other_path)
-    except OSError:
-        return False
-    return (first.st_dev, first.st_ino) == (second.st_dev, second.st_ino)
+    with suppress(OSError):
+        return os.path.samestat(home.disk.stat_following_links(path), home.disk.stat_following_links(other_path))
+    return False
 
 
 def _path_to_valid_utf8(path: str) -> str:

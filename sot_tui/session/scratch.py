@@ -89,8 +89,7 @@ def append_line(home: CommHome, name: str, line: str) -> bool:
 
 
 def remove_file(home: CommHome, name: str) -> None:
-    with suppress(OSError):  # it is already gone, or stays as a harmless leftover
-        home.disk.unlink(f"{home.state_folder}/{name}")
+    home.disk.discard(f"{home.state_folder}/{name}")
 
 
 class StagedScratchFile(NamedTuple):
@@ -108,7 +107,7 @@ def write_staged_temp_file(home: CommHome, name: str, text: str) -> StagedScratc
     )
     if _write_file(home, staged.path, os.O_TRUNC, text):
         return staged
-    discard_staged_file(home, staged)
+    home.disk.discard(staged.path)
     return None
 
 
@@ -117,12 +116,7 @@ def rename_staged_file_into_place(home: CommHome, staged: StagedScratchFile) -> 
     try:
         home.disk.rename(staged.path, staged.target)
     except OSError:
-        discard_staged_file(home, staged)
-
-
-def discard_staged_file(home: CommHome, staged: StagedScratchFile) -> None:
-    with suppress(OSError):  # a leftover file is harmless
-        home.disk.unlink(staged.path)
+        home.disk.discard(staged.path)
 
 
 def _write_file(home: CommHome, path: str, flag: int, text: str) -> bool:

@@ -67,11 +67,9 @@ def add_commands_to_path(home: CommHome, environ: Mapping[str, str]) -> None:
     }
     folders = [folder for name, folder in wanted.items() if not program.find_on_path(name, environ)]
     if folders and environ.get("CLAUDE_ENV_FILE"):
-        file = home.disk.open(environ["CLAUDE_ENV_FILE"], os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-        try:
-            home.disk.write(file, os.fsencode(f'export PATH="$PATH":{program.shell_quote(":".join(folders))}\n'))
-        finally:
-            home.disk.close(file)
+        home.disk.append(
+            environ["CLAUDE_ENV_FILE"], os.fsencode(f'export PATH="$PATH":{program.shell_quote(":".join(folders))}\n')
+        )
 
 
 def _has_own_registered_address(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import fcntl
 import os
 import zlib
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions import handle_links
@@ -118,16 +118,12 @@ def hold_join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Ite
     Identity files left by processes that have exited are removed first.
     """
     paths.make_folder(home.disk, terminal_self_files_folder(environ, host))
-    lock = home.disk.open(f"{terminal_self_files_folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT)
-    try:
+    with home.disk.opened(f"{terminal_self_files_folder(environ, host)}/lock", os.O_RDWR | os.O_CREAT) as lock:
         home.disk.lock(lock, fcntl.LOCK_EX)
         for name in _list_private_self_files(home, environ, host):
             if _has_owner_process_exited(home, name):
-                with suppress(OSError):
-                    home.disk.unlink(f"{terminal_self_files_folder(environ, host)}/{name}")
+                home.disk.discard(f"{terminal_self_files_folder(environ, host)}/{name}")
         yield
-    finally:
-        home.disk.close(lock)
 
 
 def _find_file_of_ancestor_process(home: CommHome, files: list[str], suffix: str) -> str:

@@ -15,7 +15,7 @@ import stat
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.base.disk import FOLDER_MODE
+from sot_tui.base.disk import FOLDER_MODE, read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import make_folder
@@ -268,15 +268,9 @@ def _render_manifest(names: set[str]) -> bytes:
 def _read_file_start(home: CommHome, path: str) -> bytes | None:
     """Return the start of a file; None if it is missing, and b"" if it is not a regular file."""
     try:
-        if not stat.S_ISREG(home.disk.stat(path).st_mode):
-            return b""
-        descriptor = home.disk.open(path, os.O_RDONLY)
+        return read_first_bytes(home.disk, path, _READ_LIMIT) if stat.S_ISREG(home.disk.stat(path).st_mode) else b""
     except FileNotFoundError:
         return None
-    try:
-        return home.disk.read_at(descriptor, _READ_LIMIT, 0)
-    finally:
-        home.disk.close(descriptor)
 
 
 def _is_our_script(text: bytes | None) -> bool:

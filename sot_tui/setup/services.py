@@ -177,10 +177,8 @@ def _classify_service_file(text: str | None, expected: str) -> ServiceFileState:
 
 
 def _read_text_or_none(disk: Disk, path: str) -> str | None:
-    try:
-        return disk.read_with_size_limit(path, _READ_LIMIT).decode("utf-8", "surrogateescape")
-    except FileNotFoundError:
-        return None
+    data = disk.read_if_exists(path, _READ_LIMIT)
+    return None if data is None else data.decode("utf-8", "surrogateescape")
 
 
 def _path_exists(disk: Disk, path: str) -> bool:

@@ -15,6 +15,7 @@ import sys
 from contextlib import suppress
 
 from sot_tui.base import about, paths, processes
+from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_backends import posix_lock, procfs
 from sot_tui.comm.mounts import NETWORK_TYPES, find_mount_for_path_cached
@@ -24,8 +25,6 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-_LOCK_EXCLUSIVE_NONBLOCKING, _LOCK_SHARED_NONBLOCKING = 2 | 4, 1 | 4
-"""flock(2) operations, identical on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 _MAX_RECORD_BYTES = 4096
 
 
@@ -79,11 +78,9 @@ def try_acquire_daemon_lock(
     except OSError as error:
         return DaemonLockUnavailable(f"{path} could not be opened: {error.strerror}")
     try:
-        home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
-    except BlockingIOError:
-        other_holder = _read_lock_holder_record(home, descriptor)
-        _close_quietly(home, descriptor)
-        return other_holder
+        if not home.disk.try_lock(descriptor):
+            _close_quietly(home, descriptor)
+            return read_last_lock_holder(home, environ)
     except OSError as error:
         _close_quietly(home, descriptor)
         return DaemonLockUnavailable(f"{path} could not be locked: {error.strerror}")
@@ -105,39 +102,28 @@ def release_daemon_lock(home: CommHome, held: HeldDaemonLock) -> None:
 def is_daemon_lock_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonLock) -> bool:
     """Return whether a held lock still excludes other engines. False once its file is deleted or replaced."""
     try:
-        ours, on_disk = home.disk.fstat(held.descriptor), home.disk.stat(paths.daemon_lock_path(environ))
+        return os.path.samestat(home.disk.fstat(held.descriptor), home.disk.stat(paths.daemon_lock_path(environ)))
     except FileNotFoundError:
         return False
     except OSError:
         return True  # a failed stat does not prove that the file is gone
-    return (ours.st_dev, ours.st_ino) == (on_disk.st_dev, on_disk.st_ino)
 
 
 def is_daemon_lock_held(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether any process holds the lock. Raises OSError if that cannot be checked."""
-    try:
-        descriptor = home.disk.open(paths.daemon_lock_path(environ), os.O_RDONLY)
-    except FileNotFoundError:
-        return False
-    try:
-        home.disk.lock(descriptor, _LOCK_SHARED_NONBLOCKING)
-    except BlockingIOError:
-        return True
-    finally:
-        _close_quietly(home, descriptor)
+    with suppress(FileNotFoundError), home.disk.opened(paths.daemon_lock_path(environ), os.O_RDONLY) as descriptor:
+        return not home.disk.try_lock(descriptor, shared=True)
     return False
 
 
 def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
     """Return the holder recorded in the lock file, without checking that it still holds the lock."""
     try:
-        descriptor = home.disk.open(paths.daemon_lock_path(environ), os.O_RDONLY)
+        lines = os.fsdecode(read_first_bytes(home.disk, paths.daemon_lock_path(environ), _MAX_RECORD_BYTES)).split("\n")
     except OSError:
-        return DaemonLockHolder("", "")
-    try:
-        return _read_lock_holder_record(home, descriptor)
-    finally:
-        _close_quietly(home, descriptor)
+        return DaemonLockHolder("")
+    # Another daemon implementation may write anything here.
+    return DaemonLockHolder(*lines[:5]) if lines[0].isdecimal() else DaemonLockHolder("")
 
 
 def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
@@ -166,16 +152,6 @@ def is_daemon_lock_held_by_process(home: CommHome, environ: Mapping[str, str], p
         has_lock_file = is_recorded and processes.has_file_open(pid, paths.daemon_lock_path(environ)) is True
         return has_lock_file and is_daemon_lock_held(home, environ)
     return False
-
-
-def _read_lock_holder_record(home: CommHome, descriptor: int) -> DaemonLockHolder:
-    try:
-        lines = os.fsdecode(home.disk.read_at(descriptor, _MAX_RECORD_BYTES, 0)).split("\n")
-    except OSError:
-        return DaemonLockHolder("", "")
-    pid = lines[0] if lines[0].isdecimal() else ""
-    details = lines[1:5] if pid else []
-    return DaemonLockHolder(pid, *details)  # another daemon implementation may write anything here
 
 
 def _close_quietly(home: CommHome, descriptor: int) -> None:

@@ -12,6 +12,7 @@ import stat
 import time
 
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus, sum_changed_files_and_lines
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -166,14 +167,6 @@ def redirect_git_object_writes(reader: GitReader, work_tree: checkout.Checkout, 
     escaped = (path.replace("\\", "\\\\").replace('"', '\\"') for path in (f"{work_tree.common}/objects", *others))
     reader.environ["GIT_ALTERNATE_OBJECT_DIRECTORIES"] = ":".join(f'"{path}"' for path in escaped)
     reader.environ["GIT_OBJECT_DIRECTORY"] = store
-
-
-def fingerprint_file(path: str) -> object:
-    try:
-        status = os.stat(path)
-    except OSError:
-        return None
-    return status.st_ino, status.st_mtime_ns, status.st_size
 
 
 def _fingerprint_files(folder: str, names: tuple[str, ...]) -> tuple[tuple[str, object], ...]:
@@ -342,3 +335,7 @@ def diff_trees(reader: GitReader, old: str, new: str, omitted: tuple[ChangedFile
         )
     files |= {file.path: file for file in omitted if file.note != "submodule" or file.path not in files}
     return tuple(sorted(files.values(), key=lambda file: os.path.split(file.path)))
+
+
+def fingerprint_file(path: str) -> object:
+    return Disk().fingerprint(path)

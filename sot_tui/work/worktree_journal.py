@@ -15,6 +15,7 @@ import os
 import re
 from contextlib import contextmanager, suppress
 
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, worktrees
@@ -68,12 +69,7 @@ def is_worktree_half_removed(folder: str) -> bool:
 
 
 def _read_journal_entry_file(path: str) -> WorktreeJournalEntry | None:
-    try:
-        with open(path, "rb") as file:
-            text = os.fsdecode(file.read())
-    except FileNotFoundError:
-        return None
-    fields = text.split("\0")
+    fields = os.fsdecode(Disk().read_if_exists(path) or b"").split("\0")
     if len(fields) < 4 or fields[-1] != "\n" or fields[0] not in {CREATION, REMOVAL}:
         return None  # git is started only after the whole record is written
     return WorktreeJournalEntry(fields[0], fields[1], fields[2], tuple(fields[3:-1]))

@@ -59,7 +59,8 @@ def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
     except FileNotFoundError:
         return file
     except OSError as error:
-        return file._replace(problem=_describe_read_error(error), version=_read_file_fingerprint(disk, full_path))
+        version = " ".join(map(str, disk.fingerprint(full_path) or ()))
+        return file._replace(problem=_describe_read_error(error), version=version)
     file = file._replace(version=sha256(data).hexdigest())
     try:
         text = data.decode()
@@ -74,14 +75,6 @@ def _describe_read_error(error: OSError) -> str:
     if error.errno == errno.EFBIG:
         return f"it exists, and is larger than {MAX_BYTES >> 20} MiB"
     return f"it could not be read ({error.strerror})"
-
-
-def _read_file_fingerprint(disk: Disk, path: str) -> str:
-    try:
-        status = disk.stat_following_links(path)
-    except OSError:
-        return ""
-    return f"{status.st_ino} {status.st_size} {status.st_mtime_ns}"
 
 
 def preview_edit_as_diff(tool: str, tool_input: Mapping[str, Any], file: FileSnapshot) -> list[str]:

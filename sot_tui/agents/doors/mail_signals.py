@@ -70,8 +70,7 @@ class NewMailSignalFile(NamedTuple):
 
     def delete_flag_file(self, mark: str) -> None:
         if self.path:
-            with suppress(OSError):
-                self.home.disk.unlink(f"{self.path}.{mark}")
+            self.home.disk.discard(f"{self.path}.{mark}")
 
     def _create_empty_file(self, path: str) -> None:
         self.home.disk.close(self.home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))

@@ -159,15 +159,12 @@ class AttachmentStore:
         disk, path = self._disk, self.get_path(attachment)
         partial = f"{path}~"
         paths.make_folder(disk, os.path.dirname(path))
-        descriptor = disk.open(partial, os.O_WRONLY | os.O_CREAT)
-        try:
+        with disk.opened(partial, os.O_WRONLY | os.O_CREAT) as descriptor:
             os.lseek(descriptor, part.offset, os.SEEK_SET)
             disk.write(descriptor, data)
             if part.offset + len(data) < part.size:
                 return
             disk.flush(descriptor)
-        finally:
-            disk.close(descriptor)
         if _compute_digest(disk.read(partial)) != attachment.digest:
             disk.unlink(partial)
             raise RefusedError(f"{attachment.name} was damaged on its way; send it again")

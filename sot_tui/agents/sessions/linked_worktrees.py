@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base.disk import Disk, read_first_bytes
+
 
 def find_linked_worktree(folder: str, project: str = "") -> str:
     """Return the root folder of the linked worktree that contains `folder`, or "" if there is none.
@@ -37,8 +39,4 @@ def _read_shared_git_folder(top: str) -> str:
 
 
 def _read_single_line_file(path: str) -> str:
-    descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe must not block
-    try:
-        return os.fsdecode(os.read(descriptor, 8192)).removesuffix("\n")
-    finally:
-        os.close(descriptor)
+    return os.fsdecode(read_first_bytes(Disk(), path, 8192)).removesuffix("\n")

@@ -85,7 +85,7 @@ class PullRequestPoller:
         """Read the pull request cache if its file has changed, and publish its contents to the dashboards."""
         cache = self._tracker.cache
         async with self._publishing:
-            if (version := await self._pool.run(cache.read_inode_and_mtime)) != self._file_version:
+            if (version := await self._pool.run(cache.fingerprint)) != self._file_version:
                 self._contents, self._file_version = await self._pool.run(cache.read), version
                 self._core.update_fleet(pull_requests=self._contents.get_pull_request_status_by_folder())
 

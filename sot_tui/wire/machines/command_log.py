@@ -6,7 +6,6 @@ answer or prompt is never logged.
 
 from __future__ import annotations
 
-import os
 from contextlib import suppress
 
 from sot_tui.base import paths, processes
@@ -42,11 +41,7 @@ def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
     )
     with suppress(OSError):
         paths.make_tui_state_folder(home.disk, environ)
-        descriptor = home.disk.open(paths.events_log_path(environ), os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-        try:
-            home.disk.write(descriptor, line.encode())
-        finally:
-            home.disk.close(descriptor)
+        home.disk.append(paths.events_log_path(environ), line.encode())
 
 
 def describe_lost_command_outcome(fate: object) -> str:

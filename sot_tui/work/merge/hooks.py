@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import shlex
 
+from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 
@@ -80,8 +81,5 @@ def write_hook_wrappers(folder: str, hooks: Sequence[GitHook], *, announce: bool
 
 def read_failed_hook_name(folder: str) -> str | None:
     """Return the name of the last git hook that failed, as recorded by the wrapper scripts in `folder`, or None."""
-    try:
-        with open(f"{folder}/{_FAILED_FILE}", encoding="ascii") as file:
-            return file.read().strip()
-    except FileNotFoundError:
-        return None
+    name = Disk().read_if_exists(f"{folder}/{_FAILED_FILE}")
+    return None if name is None else name.decode("ascii").strip()

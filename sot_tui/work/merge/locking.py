@@ -6,6 +6,7 @@ import fcntl
 import os
 from contextlib import contextmanager
 
+from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work.merge import fast_forward
 from sot_tui.work.merge.context import MergeStage
@@ -40,11 +41,11 @@ def lock_repository(
     lock = os.open(f"{get_merge_state_folder(common)}/merge-lock", os.O_RDWR | os.O_CREAT, 0o666)
     try:
         if gives_way:
-            _wait_until_ready_or_cancelled(context, lambda: not is_merge_waiting(common) and _try_lock_file(lock))
-        elif not _try_lock_file(lock):
+            _wait_until_ready_or_cancelled(context, lambda: not is_merge_waiting(common) and Disk().try_lock(lock))
+        elif not Disk().try_lock(lock):
             with open(f"{get_merge_state_folder(common)}/{_WAITING_FILE}", "a+b") as waiting:
                 fcntl.flock(waiting, fcntl.LOCK_SH)
-                _wait_until_ready_or_cancelled(context, lambda: _try_lock_file(lock))
+                _wait_until_ready_or_cancelled(context, lambda: Disk().try_lock(lock))
         if target_folder:
             wait_for_running_fast_forward(context, target_folder)
         yield
@@ -54,20 +55,12 @@ def lock_repository(
 
 def is_merge_waiting(common: str) -> bool:
     with open(f"{get_merge_state_folder(common)}/{_WAITING_FILE}", "a+b") as waiting:
-        return not _try_lock_file(waiting.fileno())
+        return not Disk().try_lock(waiting.fileno())
 
 
 def wait_for_running_fast_forward(context: MergeContext, folder: str) -> None:
     """Wait until no merge is updating the branch that is checked out in `folder`."""
     _wait_until_ready_or_cancelled(context, lambda: not fast_forward.is_fast_forward_in_progress(folder))
-
-
-def _try_lock_file(descriptor: int) -> bool:
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
 
 
 def _wait_until_ready_or_cancelled(context: MergeContext, is_ready: Callable[[], bool]) -> None:

@@ -15,6 +15,7 @@ from functools import cached_property
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files, project
@@ -368,11 +369,7 @@ def _quote_config_value(value: str) -> str:
 
 
 def read_patterns(git_folder: str) -> str:
-    try:
-        with open(f"{git_folder}/{PATTERNS_FILE}", "rb") as file:
-            return os.fsdecode(file.read())
-    except FileNotFoundError:
-        return ""
+    return os.fsdecode(Disk().read_if_exists(f"{git_folder}/{PATTERNS_FILE}") or b"")
 
 
 def build_patterns(plan: MergePlan, others: Sequence[MergePlan]) -> str:

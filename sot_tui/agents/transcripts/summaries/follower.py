@@ -47,11 +47,8 @@ class TranscriptFollower:
             stat = self._disk.stat_following_links(path)
             version = (stat.st_ino, stat.st_size, stat.st_mtime_ns)
             if version != position.version:
-                descriptor = self._disk.open(path, os.O_RDONLY)
-                try:
+                with self._disk.opened(path, os.O_RDONLY) as descriptor:
                     position = self._read_new_records(descriptor, position, version, log)
-                finally:
-                    self._disk.close(descriptor)
         except (OSError, ValueError):
             return None
         self._current[path] = position
