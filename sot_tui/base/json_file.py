@@ -1,4 +1,8 @@
-"""Reads and atomically writes sot-tui's own JSON files, each an object with a format version number."""
+"""Reads and atomically writes sot-tui's own JSON files, each an object with a format version number.
+
+A file without a number has format 1. Only a missing file counts as absent. One that is empty, damaged or unreadable is
+an error, and is kept as `NAME.damaged-TIME` if it is replaced. One of a newer format is neither read nor replaced.
+"""
 
 from __future__ import annotations
 
@@ -6,9 +10,9 @@ import errno
 import fcntl
 import os
 from _thread import get_ident
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
-from sot_tui.base import jsonline, paths, stored_format
+from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -19,6 +23,25 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
     T = TypeVar("T")
+    D = TypeVar("D")
+
+KEY = "format"
+FORMAT = 1
+
+
+class NewerFormatError(OSError):
+    """A file is in a format that this version does not know."""
+
+
+def require_supported_format(fields: Mapping[str, object]) -> None:
+    """Raise NewerFormatError if a file's `fields` have a format number that this version of sot-tui cannot read."""
+    number = fields.get(KEY, 1)
+    if type(number) is not int or not 1 <= number <= FORMAT:
+        raise NewerFormatError(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")
+
+
+def add_format_version(fields: Mapping[str, object]) -> dict[str, object]:
+    return {**fields, KEY: FORMAT}
 
 
 class DamagedFileError(OSError):
@@ -28,7 +51,7 @@ class DamagedFileError(OSError):
 class JsonFile(NamedTuple):
     """A versioned JSON file, read through a `parse` function that gets the file's fields.
 
-    `parse` need not validate the fields: if it raises a lookup, type or value error, the file is reported as damaged.
+    That is usually `stored_as(kind)`. If it raises a lookup, type or value error, the file is reported as damaged.
     """
 
     disk: Disk
@@ -39,13 +62,13 @@ class JsonFile(NamedTuple):
         """Read and parse the file. Raises OSError, including DamagedFileError and NewerFormatError."""
         try:
             fields = jsonline.decode_object(self.disk.read_with_size_limit(self.path, self.max_bytes))
-            stored_format.require_supported_format(fields)
-            fields.pop(stored_format.KEY, None)
+            require_supported_format(fields)
+            fields.pop(KEY, None)
             return parse(fields)
         except (jsonline.StrictJsonError, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
             raise DamagedFileError(errno.EBADMSG, "it is damaged") from error
 
-    def read_or_default(self, parse: Callable[[dict[str, Any]], T], fallback: T) -> T:
+    def read_or_default(self, parse: Callable[[dict[str, Any]], T], fallback: D) -> T | D:
         """Read the file, or return `fallback` on any failure. For caches and data whose loss is harmless."""
         try:
             return self.read(parse)
@@ -56,29 +79,42 @@ class JsonFile(NamedTuple):
         """Return the file's unparsed fields, or an empty dict on any failure."""
         return self.read_or_default(lambda fields: fields, {})
 
-    def read_or_default_only_if_missing(self, parse: Callable[[dict[str, Any]], T], missing: T) -> T:
+    def read_or_default_only_if_missing(
+        self, parse: Callable[[dict[str, Any]], T], missing: D, advice: str = ""
+    ) -> T | D:
         """Read a file whose data must not be lost.
 
-        Returns `missing` only if the file does not exist; other failures raise UnreadableError.
+        Returns `missing` only if the file does not exist; other failures raise UnreadableError. `advice` tells the user
+        what to do about a damaged file.
         """
         try:
             return self.read(parse)
         except FileNotFoundError:
             return missing
         except OSError as error:
+            if advice and isinstance(error, DamagedFileError):
+                raise UnreadableError(f"{self.path} is damaged; {advice}") from error
             raise UnreadableError(f"{self.path} could not be read: {error.strerror}") from error
 
-    def write(self, fields: Mapping[str, object]) -> None:
-        """Replace the file, creating its folder if needed; raises OSError."""
-        self.raise_if_newer_format()
+    def write(self, fields: Mapping[str, object], parse: Callable[[dict[str, Any]], object] = dict) -> None:
+        """Replace the file, creating its folder if needed; raises OSError. One that `parse` cannot read is kept."""
+        try:
+            self.read(parse)
+        except NewerFormatError:
+            raise
+        except OSError:
+            with suppress(OSError):  # it is missing, or kept already
+                self.disk.link(self.path, f"{self.path}.damaged-{int(self.disk.stat(self.path).st_mtime)}")
         paths.make_folder(self.disk, os.path.dirname(self.path))
-        data = jsonline.encode_strict_json(stored_format.add_format_version(fields)).encode()
+        data = jsonline.encode_strict_json(add_format_version(fields)).encode()
         self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
 
-    def write_or_raise_user_error(self, fields: Mapping[str, object]) -> None:
+    def write_or_raise_user_error(
+        self, fields: Mapping[str, object], parse: Callable[[dict[str, Any]], object] = dict
+    ) -> None:
         """Replace the file with `fields`. Unlike `write`, a failure raises UnreadableError, which names the file."""
         try:
-            self.write(fields)
+            self.write(fields, parse)
         except OSError as error:
             raise UnreadableError(f"{self.path} could not be written: {error.strerror}") from error
 
@@ -86,7 +122,7 @@ class JsonFile(NamedTuple):
         """Raise NewerFormatError if a newer version wrote the file, which then must not be replaced or removed."""
         try:
             self.read(dict)
-        except stored_format.NewerFormatError:
+        except NewerFormatError:
             raise
         except OSError:
             return  # the caller decides how to handle a damaged file
@@ -100,8 +136,8 @@ class JsonFile(NamedTuple):
             yield
 
 
-def expect_type(expected_type: type[T], value: object) -> T:
-    """Return `value`, or raise TypeError if it is not an `expected_type`. For validating the fields of a `JsonFile`."""
-    if not isinstance(value, expected_type):
-        raise TypeError(expected_type)
-    return value
+def stored_as(kind: type[T], key: str = "") -> Callable[[dict[str, Any]], T]:
+    """Return a `parse` function that decodes a file's field `key`, or else the whole file, as `kind`."""
+    from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (hooks read their files untyped)
+
+    return lambda fields: decode_stored(kind, fields[key] if key else fields)

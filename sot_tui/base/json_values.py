@@ -84,8 +84,9 @@ def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
         return _decode_optional(args, data, lenient=lenient)
     if origin is tuple:
         return _decode_tuple(args, data, lenient=lenient)
-    if origin is Mapping and args[0] is str:
-        return _decode_mapping(args[1], data, lenient=lenient)
+    if origin in {Mapping, dict} and args[0] is str:
+        mapping = _decode_mapping(args[1], data, lenient=lenient)
+        return mapping if origin is dict else types.MappingProxyType(mapping)
     raise JsonDecodingError(f"{data!r} is no {getattr(kind, '__name__', kind)}")
 
 
@@ -121,10 +122,10 @@ def _decode_tuple(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> tuple[
     return tuple(decode_value(kind, item, lenient=lenient) for kind, item in zip(kinds, data, strict=True))
 
 
-def _decode_mapping(kind: Any, data: Any, *, lenient: bool) -> Mapping[str, Any]:
+def _decode_mapping(kind: Any, data: Any, *, lenient: bool) -> dict[str, Any]:
     if not isinstance(data, dict):
         raise JsonDecodingError("it is no object")
-    return types.MappingProxyType({key: decode_value(kind, item, lenient=lenient) for key, item in data.items()})
+    return {key: decode_value(kind, item, lenient=lenient) for key, item in data.items()}
 
 
 def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any:

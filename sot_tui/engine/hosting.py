@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base import machine_name, paths, stored_format
+from sot_tui.base import json_file, machine_name, paths
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
@@ -97,7 +97,7 @@ class EngineWriteLock:
                 return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
             try:
                 machine_name.store_machine_name(self._home.disk, self._environ, self._home.procs)
-            except stored_format.NewerFormatError as error:
+            except json_file.NewerFormatError as error:
                 daemon_lock.release_daemon_lock(self._home, lock)
                 return EngineRoleDecided(
                     EngineRole.READ_ONLY, f"{paths.daemon_state_folder(self._environ)} is left alone: {error.strerror}"

@@ -16,9 +16,9 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.base import jsonline, paths
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.json_file import DamagedFileError, JsonFile
+from sot_tui.base.json_file import JsonFile
 from sot_tui.comm import cursor, inbox, inbox_pages, questions
 from sot_tui.engine.checks.pushes import CheckPushes
 from sot_tui.engine.executors import SingleThreadExecutor
@@ -65,6 +65,7 @@ TICK_SECS = 5.0
 """The interval between rounds when nothing changes, needed because a held lock ages without any event."""
 MAX_INBOX_LINES = 2000
 """The most lines of the user's inbox that one scan reads."""
+_IF_DAMAGED = "move it aside"
 RECORD_FILE = "pushes.json"
 """The file in `tui/` that records which pushes were sent, keyed by the real path of the comm home."""
 RECORD_BYTES = 1 << 22
@@ -305,15 +306,13 @@ class PushService:
         """Load the file of queued and sent pushes, once. Return warnings to log about interrupted pushes."""
         if self._record is not None:
             return []
-        stored = self._read_push_queue_file().get(self._get_mail_folder_real_path())
-        try:
-            self._record, lost = engine_pushes.drop_interrupted_pushes(
-                engine_pushes.decode_push_queue_state(stored) if stored is not None else engine_pushes.PushQueueState()
-            )
-        except jsonline.StrictJsonError as error:
-            raise UnreadableError(
-                f"{self._get_push_queue_path()} cannot be used ({error.message}); move it aside"
-            ) from error
+        empty, key = engine_pushes.PushQueueState(), self._home.disk.real_path(self._home.path)
+        stored = self._open_push_queue_file().read_or_default_only_if_missing(
+            lambda by_home: engine_pushes.decode_push_queue_state(by_home[key]) if key in by_home else empty,
+            empty,
+            _IF_DAMAGED,
+        )
+        self._record, lost = engine_pushes.drop_interrupted_pushes(stored)
         return [f"{lost} of our own pushes were under way when the engine ended; none is sent twice"] if lost else []
 
     def _queue_new_pushes(self, fleet: Fleet) -> None:
@@ -440,27 +439,16 @@ class PushService:
             raise UnreadableError("the book of pushes is not read yet")
         return self._record
 
-    def _get_push_queue_path(self) -> str:
-        return f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}"
-
-    def _get_mail_folder_real_path(self) -> str:
-        return self._home.disk.real_path(self._home.path)
-
-    def _read_push_queue_file(self) -> dict[str, object]:
-        path = self._get_push_queue_path()
-        try:
-            return JsonFile(self._home.disk, path, RECORD_BYTES).read_or_default_only_if_missing(dict, {})
-        except UnreadableError as error:
-            if isinstance(error.__cause__, DamagedFileError):
-                raise UnreadableError(f"{path} cannot be used (it is damaged); move it aside") from error
-            raise
+    def _open_push_queue_file(self) -> JsonFile:
+        return JsonFile(self._home.disk, f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}", RECORD_BYTES)
 
     def _save_push_queue_state(self, record: PushQueueState) -> None:
         """Save the list of queued and sent push notifications to disk, and then update the copy in memory.
 
         The file has one entry per mail folder. The entries of other mail folders are kept.
         """
-        path, by_home = self._get_push_queue_path(), self._read_push_queue_file()
-        by_home[self._get_mail_folder_real_path()] = engine_pushes.encode_push_queue_state(record)
-        JsonFile(self._home.disk, path).write_or_raise_user_error(by_home)
+        file = self._open_push_queue_file()
+        by_home: dict[str, object] = file.read_or_default_only_if_missing(dict, {}, _IF_DAMAGED)
+        by_home[self._home.disk.real_path(self._home.path)] = engine_pushes.encode_push_queue_state(record)
+        file.write_or_raise_user_error(by_home)
         self._record = record

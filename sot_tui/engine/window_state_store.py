@@ -18,10 +18,11 @@ from contextlib import suppress
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base import paths, stored_format
+from sot_tui.base import json_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored
 from sot_tui.engine.client import EditorTempFile, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.fleet import former_names, unopened_mail
 from sot_tui.fleet.unopened_mail import UnopenedMessage
@@ -255,7 +256,7 @@ class WindowStateStore:
         """Read a saved draft from its file. Return the draft, or an error message."""
         try:
             return JsonFile(self._disk, path, _FILE_BYTES).read(_parse_draft)
-        except stored_format.NewerFormatError as error:
+        except json_file.NewerFormatError as error:
             return f"{path} is left alone: {error.strerror}"
         except OSError:
             return f"{path} holds no draft that could be read; it is left alone"
@@ -263,7 +264,7 @@ class WindowStateStore:
     def _write_draft(self, draft: SavedDraft) -> None:
         path = self._draft_path(draft.slot)
         JsonFile(self._disk, path).raise_if_newer_format()
-        self._replace_file(path, json.dumps(stored_format.add_format_version(asdict(draft))).encode("ascii"))
+        self._replace_file(path, json.dumps(json_file.add_format_version(asdict(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
         return f"{self.folder}/drafts/{_short_hash(slot)}.json"
@@ -382,11 +383,9 @@ def _parse_opened_message_key(line: str) -> tuple[str, int, str] | None:
 
 
 def _parse_draft(fields: dict[str, Any]) -> SavedDraft:
-    slot, to, text, about, refused, at = (
-        expect_type(str, fields[key]) for key in ("slot", "to", "text", "about", "refused", "at")
-    )
-    unreached = tuple(map(str, expect_type(list, fields["left"])))
-    return SavedDraft(slot, to, text, about, refused, fields.get("to_all") is True, unreached, at)
+    if not fields.keys() >= {"about", "refused", "left", "at"}:  # they have defaults, but every release writes them
+        raise KeyError
+    return decode_stored(SavedDraft, fields)
 
 
 def open_window_store(core: EngineCore) -> WindowStateStore:

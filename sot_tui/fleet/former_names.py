@@ -12,7 +12,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from sot_tui.base import config, jsonline, paths
-from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import shell_quote
 from sot_tui.comm import registry
@@ -20,7 +20,6 @@ from sot_tui.fleet import snoozes, unopened_mail
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
-    from typing import Any
 
     from sot_tui.comm.home import CommHome
 
@@ -173,13 +172,12 @@ def _list_snooze_and_unopened_mail_files(home: CommHome, environ: Mapping[str, s
     return {paths.snoozed_agents_file_path(environ): home.path, unopened: home.disk.real_path(home.path)}
 
 
-def _read_snooze_or_unopened_mail_file(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
+def _read_snooze_or_unopened_mail_file(home: CommHome, path: str) -> dict[str, dict[str, object]]:
     """Read a snooze or unopened-mail file, keyed by mail folder (comm home).
 
     A damaged file yields nothing, so migration never overwrites it.
     """
-    file = JsonFile(home.disk, path, snoozes.FILE_LIMIT)
-    return file.read_or_default(lambda fields: {key: expect_type(dict, marks) for key, marks in fields.items()}, {})
+    return JsonFile(home.disk, path, snoozes.FILE_LIMIT).read_or_default(stored_as(dict[str, dict[str, object]]), {})
 
 
 def _get_redirect_if_mail_folder_moved(home: CommHome, state: str, old: str) -> str:

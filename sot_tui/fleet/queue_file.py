@@ -113,7 +113,9 @@ def read_queue_file(home: CommHome, environ: Mapping[str, str]) -> QueueFileCont
 def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
     """Write the prompt queues to disk atomically. Raises OSError."""
     queues = {key: _encode_queue(queue) for key, queue in stored.queues.items()}
-    JsonFile(home.disk, queue_file_path(environ)).write({"queues": queues, "delivered": list(stored.delivered)})
+    JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).write(
+        {"queues": queues, "delivered": list(stored.delivered)}
+    )
 
 
 def _encode_queue(queue: StoredPromptQueue) -> object:

@@ -9,7 +9,8 @@ from __future__ import annotations
 from types import MappingProxyType
 
 from sot_tui.base import paths
-from sot_tui.base.json_file import DamagedFileError, JsonFile, expect_type
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -82,16 +83,11 @@ class UserPreferencesFile:
         self._file = JsonFile(home.disk, self.path)
 
     def read(self) -> UserMarks:
+        parse, advice = stored_as(dict[str, dict[str, object]], "marks"), "move it away to save names and notes again"
         try:
-            return self._file.read(
-                lambda fields: UserMarks({key: expect_type(dict, value) for key, value in fields["marks"].items()})
-            )
-        except FileNotFoundError:
-            return UserMarks()
-        except DamagedFileError:
-            return UserMarks(error=f"{self.path} is damaged; move it away to save names and notes again")
-        except OSError as error:
-            return UserMarks(error=f"{self.path} could not be read: {error.strerror}")
+            return UserMarks(self._file.read_or_default_only_if_missing(parse, {}, advice))
+        except UnreadableError as error:
+            return UserMarks(error=error.message)
 
     def update_preferences(self, key: str, values: Mapping[str, object]) -> str:
         """Merge `values` into the preferences stored for `key`. Returns an error message, or "" on success."""

@@ -10,17 +10,15 @@ from contextlib import contextmanager
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import encode_value
+from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.values import GitHubRepository, PullRequest, PullRequestStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
-    from typing import Any, TypeVar
+    from typing import Any
 
     from sot_tui.comm.home import CommHome
-
-    _Record = TypeVar("_Record", bound=tuple[Any, ...])
 
 EXPIRY_S = 30 * 86400
 """A repository is forgotten when nothing has been asked about it for this long."""
@@ -127,45 +125,15 @@ class PullRequestCache:
         self._file.write({"repositories": repositories, "links": links})
 
 
-def _parse_named_tuple(empty: _Record, fields: dict[str, Any]) -> _Record:
-    """Convert the JSON object `fields` to a named tuple of the same class as `empty`.
-
-    Each value in `empty` gives that field's type and default.
-    """
-    values = (
-        tuple(map(str, fields.get(key, ()))) if isinstance(default, tuple) else type(default)(fields.get(key, default))
-        for key, default in zip(empty._fields, empty, strict=True)  # type: ignore[attr-defined]
-    )
-    return type(empty)(*values)
-
-
 def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents | None:
-    repositories = {
-        git_dir: CachedRepositoryPullRequests(
-            GitHubRepository(*map(str, cached["address"])),
-            float(cached["polled_at"]),
-            float(cached["fetched_at"]),
-            str(cached["error"]),
-            tuple(_parse_named_tuple(PullRequest(0), pull) for pull in cached["pulls"]),
-            float(cached.get("allowance_left", 1.0)),
-        )
-        for git_dir, cached in fields["repositories"].items()
-    }
-    links = {folder: _parse_named_tuple(FolderPullRequestLink(), link) for folder, link in fields["links"].items()}
-    return PullRequestCacheContents(repositories, links)
+    for cached in fields["repositories"].values():
+        cached["address"] = GitHubRepository(*cached["address"])._asdict()
+    return decode_stored(PullRequestCacheContents, fields)
 
 
 def _parse_legacy_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents:
-    repositories = {
-        git_dir: CachedRepositoryPullRequests(
-            GitHubRepository(),
-            float(polled_at),
-            float(fetched_at),
-            str(error),
-            tuple(
-                _parse_named_tuple(PullRequest(0), dict(zip(PullRequest._fields, pull, strict=False))) for pull in pulls
-            ),
-        )
-        for git_dir, (polled_at, fetched_at, error, pulls, *_) in fields.items()
-    }
-    return PullRequestCacheContents(repositories, {})
+    repositories = {}
+    for git_dir, (polled_at, fetched_at, error, rows, *_) in fields.items():
+        pulls = [dict(zip(PullRequest._fields, row, strict=False)) for row in rows]
+        repositories[git_dir] = {"polled_at": polled_at, "fetched_at": fetched_at, "error": error, "pulls": pulls}
+    return decode_stored(PullRequestCacheContents, {"repositories": repositories, "links": {}})

@@ -8,8 +8,10 @@ that arrived before the engine first ran is not pushed. All functions are pure.
 
 from __future__ import annotations
 
-from sot_tui.base import jsonline
+from itertools import starmap
+
 from sot_tui.base.clock import format_age
+from sot_tui.base.json_values import decode_stored
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
 from sot_tui.fleet.values import RegistryLockPhase
@@ -257,45 +259,19 @@ def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
 
 
 def encode_push_queue_state(ledger: PushQueueState) -> dict[str, Any]:
-    """Convert the push queue (`PushQueueState`) to JSON data."""
-    mail = {handle: [list(mark) for mark in marks] for handle, marks in ledger.mail.items()}
-    return {
-        "mail": mail,
-        "lock": ledger.lock,
-        "waiting": [push._asdict() for push in ledger.waiting],
-        "needs": ledger.needs,
-    }
+    """Convert the push queue to JSON data. An inbox line's fingerprint is stored as a pair."""
+    return {**ledger._asdict(), "waiting": [push._asdict() for push in ledger.waiting]}
 
 
 def decode_push_queue_state(data: Any) -> PushQueueState:
-    """Rebuild the push queue (`PushQueueState`) from JSON data. Raises StrictJsonError if it is invalid."""
-    try:
-        mail = {
-            str(handle): tuple(InboxLineFingerprint(*mark) for mark in marks) for handle, marks in data["mail"].items()
-        }
-        ledger = PushQueueState(
-            mail,
-            data["lock"],
-            tuple(QueuedPush(**push) for push in data["waiting"]),
-            tuple(map(str, data.get("needs", ()))),
-        )
-    except (KeyError, TypeError, AttributeError) as error:
-        raise jsonline.StrictJsonError("it is no book of pushes") from error
-    marks = (mark for marks in mail.values() for mark in marks)
-    if not (
-        _do_records_have_expected_types(marks, (int, str))
-        and _do_records_have_expected_types(ledger.waiting, _PUSH_FIELD_TYPES)
-        and isinstance(ledger.lock, str)
-    ):
-        raise jsonline.StrictJsonError("it is no book of pushes")
-    return ledger
-
-
-_PUSH_FIELD_TYPES: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
-
-
-def _do_records_have_expected_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
-    return all(isinstance(value, kind) for row in rows for value, kind in zip(row, kinds, strict=True))
+    """Rebuild the push queue from JSON data, as a `parse` function of `JsonFile` does."""
+    mail = decode_stored(dict[str, tuple[tuple[int, str], ...]], data["mail"])
+    return PushQueueState(
+        {handle: tuple(starmap(InboxLineFingerprint, marks)) for handle, marks in mail.items()},
+        decode_stored(str, data["lock"]),
+        decode_stored(tuple[QueuedPush, ...], data["waiting"]),
+        decode_stored(tuple[str, ...], data.get("needs", [])),
+    )
 
 
 # Wording

@@ -22,6 +22,7 @@ from threading import Lock
 
 from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_values import JsonDecodingError, decode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
 
@@ -247,29 +248,12 @@ def _has_private_label_folder(home: CommHome, state_dir: str, folder: str) -> bo
 
 def _decode_label_record(data: bytes, harness: str, session: str) -> SessionLabelRecord:
     try:
-        fields = jsonline.decode_object(data, unique_keys=True)
-    except jsonline.StrictJsonError as error:
+        record: SessionLabelRecord = decode_value(SessionLabelRecord, jsonline.decode_object(data, unique_keys=True))
+    except (jsonline.StrictJsonError, JsonDecodingError) as error:
         raise SessionLabelStoreError from error
-    if fields.keys() != set(SessionLabelRecord._fields):
-        raise SessionLabelStoreError
-    record = SessionLabelRecord(**fields)
-    if not (
-        _has_valid_field_types(record)
-        and (record.harness, record.session) == (harness, session)
-        and _is_label_record_consistent(record)
-    ):
+    if record[:3] != (_VERSION, harness, session) or not _is_label_record_consistent(record):
         raise SessionLabelStoreError
     return record
-
-
-def _has_valid_field_types(record: SessionLabelRecord) -> bool:
-    numbers = (record.source_generation, record.exchange_count, record.last_successful_refresh_exchange)
-    strings = (record.label, record.latest_completion_id, record.last_attempted_material_fingerprint)
-    return (
-        all(type(value) is int and 0 <= value <= MAX_COUNTER for value in numbers)
-        and all(isinstance(value, str) for value in strings)
-        and (type(record.version), record.version) == (int, _VERSION)
-    )
 
 
 def _is_label_record_consistent(record: SessionLabelRecord) -> bool:
@@ -277,8 +261,8 @@ def _is_label_record_consistent(record: SessionLabelRecord) -> bool:
     return (
         events.is_valid_event_id(record.session)
         and events.is_valid_event_id(record.latest_completion_id)
-        and 1 <= record.source_generation == record.exchange_count
-        and last_refresh <= record.exchange_count
+        and 1 <= record.source_generation == record.exchange_count <= MAX_COUNTER
+        and 0 <= last_refresh <= record.exchange_count
         and len(fingerprint) == 64
         and _HEX.issuperset(fingerprint)
         and bool(record.label) == bool(last_refresh)

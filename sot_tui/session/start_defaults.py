@@ -12,13 +12,12 @@ from contextlib import suppress
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base import jsonline, paths
-from sot_tui.base.errors import SotError
-from sot_tui.base.json_file import DamagedFileError, JsonFile, expect_type
+from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-    from typing import Any
 
     from sot_tui.comm.home import CommHome
 
@@ -64,34 +63,21 @@ def save_start_defaults(
         _, by_agent, had_worktree = _parse_project_defaults(projects.pop(key, None))
         if argv is not None:
             by_agent[agent] = arguments.select_arguments_for_restart(catalog.get_agent_definition(agent), argv)
-        projects[key] = {"agent": agent, "arguments": {name: list(args) for name, args in by_agent.items()}}
-        if had_worktree if worktree is None else worktree:
-            projects[key]["worktree"] = True
-        JsonFile(home.disk, _start_defaults_file_path(environ)).write_or_raise_user_error(
-            {"projects": dict(list(projects.items())[-MAX_PROJECTS:])}
-        )
+        uses_worktree = had_worktree if worktree is None else worktree
+        projects[key] = {"agent": agent, "arguments": by_agent} | ({"worktree": True} if uses_worktree else {})
+        _open_file(home, environ).write_or_raise_user_error({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
 
 
-def _read_all_project_defaults(home: CommHome, environ: Mapping[str, str]) -> dict[str, Any]:
-    path = _start_defaults_file_path(environ)
-    try:
-        return JsonFile(home.disk, path).read(lambda fields: expect_type(dict, fields["projects"]))
-    except FileNotFoundError:
-        return {}
-    except DamagedFileError as error:
-        raise SotError(f"{path} is damaged; delete it to remember arguments again") from error
-    except OSError as error:
-        raise SotError(f"{path} could not be read: {error.strerror}") from error
+def _read_all_project_defaults(home: CommHome, environ: Mapping[str, str]) -> dict[str, object]:
+    parse, advice = stored_as(dict[str, object], "projects"), "delete it to remember arguments again"
+    return _open_file(home, environ).read_or_default_only_if_missing(parse, {}, advice)
 
 
 def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
     fields = entry if isinstance(entry, dict) else {}
-    stored = fields.get("arguments")
-    by_agent = {
-        agent: tuple(args)
-        for agent, args in (stored.items() if isinstance(stored, dict) else ())
-        if isinstance(args, list) and all(isinstance(arg, str) for arg in args)
-    }
+    stored = decode_stored_or_none(dict[str, object], fields.get("arguments")) or {}
+    decoded = {agent: decode_stored_or_none(tuple[str, ...], args) for agent, args in stored.items()}
+    by_agent = {agent: args for agent, args in decoded.items() if args is not None}
     return LastUsedAgentAndArguments(jsonline.get_str(fields, "agent"), by_agent, fields.get("worktree") is True)
 
 
@@ -105,5 +91,5 @@ def _find_main_checkout(home: CommHome, root: str) -> str:
     return os.path.realpath(root)
 
 
-def _start_defaults_file_path(environ: Mapping[str, str]) -> str:
-    return f"{paths.tui_state_folder(environ)}/start-defaults.json"
+def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/start-defaults.json")

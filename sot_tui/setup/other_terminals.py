@@ -12,8 +12,7 @@ from enum import Enum
 
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings, skills, status_line
 from sot_tui.hooks.skills import SkillFileState
@@ -315,7 +314,7 @@ def _setup_record_path(environ: Mapping[str, str]) -> str:
 def _read_paths_created_by_setup(home: CommHome, environ: Mapping[str, str]) -> set[str]:
     """Return the paths that `setup` created. Empty if its record cannot be read, so that nothing is removed."""
     file = JsonFile(home.disk, _setup_record_path(environ))
-    return file.read_or_default(lambda fields: set(decode_stored(tuple[str, ...], fields["created"])), set())
+    return set(file.read_or_default(stored_as(tuple[str, ...], "created"), ()))
 
 
 def _update_paths_created_by_setup(home: CommHome, environ: Mapping[str, str], path: str, *, created: bool) -> None:

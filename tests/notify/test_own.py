@@ -6,7 +6,6 @@ import json
 
 import pytest
 
-from sot_tui.base import jsonline
 from sot_tui.comm import frames
 from sot_tui.comm.cursor import compute_line_checksum
 from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
@@ -174,7 +173,7 @@ def test_book_when_kept_and_read_then_the_same() -> None:
     ],
 )
 def test_book_when_it_is_none_then_refused(said: object) -> None:
-    with pytest.raises(jsonline.StrictJsonError):
+    with pytest.raises((LookupError, TypeError, ValueError)):
         engine_pushes.decode_push_queue_state(said)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -38,10 +38,7 @@ def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> LastSeenTurnT
     If the file is missing or damaged, all turns that ended over `FIRST_START_SECS` seconds ago count as seen.
     """
     return _get_seen_turns_file(home, environ).read_or_default(
-        lambda fields: LastSeenTurnTimes(
-            float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}
-        ),
-        LastSeenTurnTimes(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
+        stored_as(LastSeenTurnTimes), LastSeenTurnTimes(home.clock.now() - FIRST_START_SECS, {}, is_stored=False)
     )
 
 
@@ -50,7 +47,7 @@ def mark_last_turns_seen(home: CommHome, environ: Mapping[str, str], sessions: l
     seen = read_seen_turns(home, environ)
     marks = {**seen.sessions, **{_session_key(session): session.finished or home.clock.now() for session in sessions}}
     newest = dict(sorted(marks.items(), key=lambda pair: pair[1])[-_MAX_SESSIONS:])
-    _get_seen_turns_file(home, environ).write({"before": seen.before, "sessions": newest})
+    _get_seen_turns_file(home, environ).write({"before": seen.before, "sessions": newest}, stored_as(LastSeenTurnTimes))
 
 
 def _session_key(session: Session) -> str:

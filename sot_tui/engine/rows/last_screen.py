@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base import stored_format
+from sot_tui.base import json_file
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import capsule_protocol
 from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION, MalformedCapsuleMessage
@@ -82,9 +82,7 @@ def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRo
 def serialize_screen(screen: ScreenSnapshot) -> str:
     """Return the contents of `screen.json`, or "" if the screen is too large to save."""
     parts = list(capsule_protocol.encode_rows(enumerate(screen.rows)))
-    fields = stored_format.add_format_version(
-        {"lane": PROTOCOL_VERSION, **encode_screen_metadata(screen), "parts": parts}
-    )
+    fields = json_file.add_format_version({"lane": PROTOCOL_VERSION, **encode_screen_metadata(screen), "parts": parts})
     text = json.dumps(fields, ensure_ascii=True, separators=(",", ":"))
     return text + "\n" if len(text) < LIMIT else ""
 
@@ -104,7 +102,7 @@ def read_last_screen(disk: Disk, folder: str) -> ScreenSnapshot | None:
     path = f"{folder}/{FILE}"
     try:
         fields = capsule_protocol.decode_line(disk.read_with_size_limit(path, LIMIT))
-        stored_format.require_supported_format(fields)
+        json_file.require_supported_format(fields)
         return decode_saved_screen(fields)
     except FileNotFoundError:
         return None

@@ -19,7 +19,7 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import stored_format
+from sot_tui.base import json_file
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored
@@ -190,7 +190,7 @@ class RunFolderWriter:
         path = run_folder_path(self.row, self._run)
         JsonFile(self.disk, f"{path}/{_RECORD}").raise_if_newer_format()
         _write_atomically(
-            self.disk, f"{path}/{_RECORD}", json.dumps(stored_format.add_format_version(run_record._asdict())) + "\n"
+            self.disk, f"{path}/{_RECORD}", json.dumps(json_file.add_format_version(run_record._asdict())) + "\n"
         )
         self.disk.flush_folder(path)
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base import config, paths, stored_format, text_encoding
+from sot_tui.base import config, json_file, paths, text_encoding
 from sot_tui.comm import names
 from sot_tui.engine.rows.row import Row
 
@@ -104,8 +104,8 @@ def parse_terminal_record(text: str, slug: str) -> Row:
     own = data.get(_OWN_TABLE)
     own = own if isinstance(own, dict) else {}
     try:
-        stored_format.require_supported_format(own)
-    except stored_format.NewerFormatError as error:
+        json_file.require_supported_format(own)
+    except json_file.NewerFormatError as error:
         raise ValueError(error.strerror) from error
     command, extra = _get_string_list(own, "command"), _get_string_list(own, "arguments")
     row_id = _get_string(data, "workspace_id")
@@ -165,7 +165,7 @@ def format_terminal_record(row: Row, other_tables: str = "") -> str:
         ("account", row.account),
     ]
     lines = [f"{key} = {_format_toml_value(value)}" for key, value in keys]
-    lines += ["", f"[{_OWN_TABLE}]", f"{stored_format.KEY} = {stored_format.FORMAT}"]
+    lines += ["", f"[{_OWN_TABLE}]", f"{json_file.KEY} = {json_file.FORMAT}"]
     lists = (("command", row.command), ("arguments", row.arguments))
     lines += [f"{key} = [{', '.join(map(_format_toml_value, strings))}]" for key, strings in lists if strings]
     texts = (("folder", row.folder), ("beside", row.beside), ("program", row.program), ("title", row.title))

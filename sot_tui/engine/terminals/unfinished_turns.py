@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING, StatusReport
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import encode_value
+from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ class UnfinishedTurnStore:
         while saved != (fields := encode_value({"turns": self._turns, "unseen": self._unseen})):
             saved = fields
             with suppress(OSError):  # the next change tries again
-                await self._blocking(partial(self._file.write, fields))
+                await self._blocking(partial(self._file.write, fields, _parse_turns))
 
 
 def _without(turns: _Turns, row_id: str) -> _Turns:
@@ -105,8 +105,4 @@ def _without(turns: _Turns, row_id: str) -> _Turns:
 
 
 def _parse_turns(fields: dict[str, Any]) -> tuple[_Turns, _Turns]:
-    turns, unseen = (
-        {row: (str(run), float(since)) for row, (run, since) in stored.items()}
-        for stored in (fields["turns"], fields.get("unseen", {}))
-    )
-    return turns, unseen
+    return decode_stored(_Turns, fields["turns"]), decode_stored(_Turns, fields.get("unseen", {}))

@@ -8,11 +8,11 @@ from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored
+from sot_tui.base.json_file import JsonFile, stored_as
 
 RECALL_LIMIT = 100
 _TOTAL_CHARS = 500_000
+_PARSE = stored_as(tuple[str, ...], "prompts")
 _being_saved: list[str] = []
 
 
@@ -37,7 +37,7 @@ def _open_file() -> JsonFile:
 
 
 def _read(file: JsonFile) -> tuple[str, ...]:
-    return file.read_or_default(lambda fields: decode_stored(tuple[str, ...], fields["prompts"]), ())
+    return file.read_or_default(_PARSE, ())
 
 
 def _add(file: JsonFile, text: str) -> None:
@@ -45,4 +45,4 @@ def _add(file: JsonFile, text: str) -> None:
         prompts = list(dict.fromkeys((text, *_read(file))))[:RECALL_LIMIT]
         while sum(map(len, prompts)) > _TOTAL_CHARS:
             prompts.pop()
-        file.write({"prompts": prompts})
+        file.write({"prompts": prompts}, _PARSE)

@@ -9,7 +9,8 @@ import re
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UsageError
-from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
@@ -43,7 +44,7 @@ class RemoteMachine(NamedTuple):
 
 
 class _StoredMachines(NamedTuple):
-    added: tuple[RemoteMachine, ...] = ()
+    machines: tuple[RemoteMachine, ...]
     hidden_hubs: tuple[str, ...] = ()
     """Hubs that the user removed from the list. Their mail link is not affected."""
 
@@ -78,11 +79,11 @@ def list_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[RemoteMac
 
     Raises UnreadableError if the stored list cannot be read.
     """
-    stored = _open_machines_file(home, environ).read_or_default_only_if_missing(_parse_machines_file, _StoredMachines())
+    stored = _read_machines_file(_open_machines_file(home, environ))
     hub = _find_linked_hub(home, environ)
-    if hub is None or hub.name in stored.hidden_hubs or find_machine(stored.added, hub.name):
-        return stored.added
-    return (*stored.added, hub)
+    if hub is None or hub.name in stored.hidden_hubs or find_machine(stored.machines, hub.name):
+        return stored.machines
+    return (*stored.machines, hub)
 
 
 def list_hosts_toml_machines_not_added(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -94,11 +95,7 @@ def list_hosts_toml_machines_not_added(home: CommHome, environ: Mapping[str, str
     if not isinstance(hosts, topology.MachineTopology):
         return ()
     own, listed = names.get_configured_host_name(environ, home.procs).lower(), list_machines(home, environ)
-    hidden = (
-        _open_machines_file(home, environ)
-        .read_or_default_only_if_missing(_parse_machines_file, _StoredMachines())
-        .hidden_hubs
-    )
+    hidden = _read_machines_file(_open_machines_file(home, environ)).hidden_hubs
     is_frontend = own in hosts.machines and hosts.machines[own].frontend and own != hosts.hub
     return tuple(
         name
@@ -129,9 +126,9 @@ def save_machine(home: CommHome, environ: Mapping[str, str], machine: RemoteMach
     """Add a machine to the list, replacing any entry with the same destination. Raises SotError or OSError."""
     file = _open_machines_file(home, environ)
     with file.hold_lock():
-        stored = file.read_or_default_only_if_missing(_parse_machines_file, _StoredMachines())
-        raise_if_machine_cannot_be_added(stored.added, machine)
-        added = [other for other in stored.added if other.target != machine.target]
+        stored = _read_machines_file(file)
+        raise_if_machine_cannot_be_added(stored.machines, machine)
+        added = [other for other in stored.machines if other.target != machine.target]
         hidden = tuple(name for name in stored.hidden_hubs if name != machine.name)
         _write_machines_file(file, _StoredMachines(tuple(sorted([*added, machine._replace(is_hub=False)])), hidden))
 
@@ -143,12 +140,11 @@ def remove_machine(home: CommHome, environ: Mapping[str, str], name: str) -> Rem
         machine = find_machine(list_machines(home, environ), name)
         if machine is None:
             raise RefusedError(f"there is no machine '{sanitize_line(name, 80)}'; `sot-tui machine list` shows them")
-        stored, hub = (
-            file.read_or_default_only_if_missing(_parse_machines_file, _StoredMachines()),
-            _find_linked_hub(home, environ),
-        )
+        stored, hub = _read_machines_file(file), _find_linked_hub(home, environ)
         hidden = (hub.name,) if hub and find_machine((machine,), hub.name) else stored.hidden_hubs
-        _write_machines_file(file, _StoredMachines(tuple(other for other in stored.added if other != machine), hidden))
+        _write_machines_file(
+            file, _StoredMachines(tuple(other for other in stored.machines if other != machine), hidden)
+        )
     return machine
 
 
@@ -163,16 +159,18 @@ def _open_machines_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
 
 
 def _parse_machines_file(fields: dict[str, Any]) -> _StoredMachines:
+    stored = decode_stored(_StoredMachines, fields)
     try:
-        added = tuple(
-            parse_machine(entry["target"], entry["name"])._replace(program=expect_type(str, entry.get("program", "")))
-            for entry in expect_type(list, fields["machines"])
-        )
+        added = (parse_machine(entry.target, entry.name)._replace(program=entry.program) for entry in stored.machines)
+        return stored._replace(machines=tuple(added))
     except UsageError as error:
         raise ValueError(error.message) from error
-    return _StoredMachines(added, tuple(expect_type(str, name) for name in fields.get("hidden_hubs", ())))
+
+
+def _read_machines_file(file: JsonFile) -> _StoredMachines:
+    return file.read_or_default_only_if_missing(_parse_machines_file, _StoredMachines(()))
 
 
 def _write_machines_file(file: JsonFile, stored: _StoredMachines) -> None:
-    entries = [{"name": one.name, "target": one.target, "program": one.program} for one in stored.added]
+    entries = [{"name": one.name, "target": one.target, "program": one.program} for one in stored.machines]
     file.write_or_raise_user_error({"machines": entries, "hidden_hubs": list(stored.hidden_hubs)})

@@ -6,8 +6,7 @@ the target branch contains its commit. Merges that land together have the same `
 
 from __future__ import annotations
 
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.merge import locking
@@ -15,7 +14,6 @@ from sot_tui.work.merge.context import MergeContext
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from typing import Any
 
     from sot_tui.comm.home import CommHome
 
@@ -41,20 +39,22 @@ class MergeRecord(NamedTuple):
     """The refs that contained `new` before the merge, separated by spaces. Only a fast-forward has any."""
 
 
+_PARSE = stored_as(tuple[MergeRecord, ...], "merges")
+
+
 def read_merge_records(home: CommHome, common: str) -> list[MergeRecord]:
     """Return the recorded merges, oldest first. Raises UnreadableError."""
-    return _open_records_file(home, common).read_or_default_only_if_missing(_parse_records, [])
+    return list(_open_records_file(home, common).read_or_default_only_if_missing(_PARSE, ()))
 
 
 def add_merge_records(home: CommHome, common: str, landing: Sequence[MergeRecord]) -> None:
     """Add a landing to the repository's list of recent merges. Raises UnreadableError.
 
-    A damaged list is replaced, so that it cannot block all later merges.
+    A damaged list is put aside, so that it cannot block all later merges.
     """
     file = _open_records_file(home, common)
-    earlier: list[MergeRecord] = file.read_or_default(_parse_records, [])
-    merges = [*earlier, *landing][-max(MAX_RECORDS, len(landing)) :]
-    file.write_or_raise_user_error({"merges": [merge._asdict() for merge in merges]})
+    merges = [*file.read_or_default(_PARSE, ()), *landing][-max(MAX_RECORDS, len(landing)) :]
+    file.write_or_raise_user_error({"merges": [merge._asdict() for merge in merges]}, _PARSE)
 
 
 def is_merge_in_target_branch(folder: str, record: MergeRecord) -> bool:
@@ -85,7 +85,3 @@ def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -
 
 def _open_records_file(home: CommHome, common: str) -> JsonFile:
     return JsonFile(home.disk, f"{locking.get_merge_state_folder(common)}/merges.json")
-
-
-def _parse_records(fields: dict[str, Any]) -> list[MergeRecord]:
-    return [decode_stored(MergeRecord, merge) for merge in fields["merges"]]

@@ -13,7 +13,7 @@ from contextlib import suppress
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git
@@ -142,8 +142,8 @@ class ReviewStore:
 
     def load_viewed_marks(self) -> tuple[str, ...]:
         """Return the fingerprints of the file changes that the user has marked as viewed, oldest first."""
-        marks = JsonFile(self._disk, f"{self._review_folder}/{_VIEWED}").read_fields_or_empty().get("fingerprints")
-        return tuple(mark for mark in marks if isinstance(mark, str)) if isinstance(marks, list) else ()
+        file = JsonFile(self._disk, f"{self._review_folder}/{_VIEWED}")
+        return file.read_or_default(stored_as(tuple[str, ...], "fingerprints"), ())
 
     def set_viewed_mark(self, fingerprint: str, *, viewed: bool) -> None:
         marks = [mark for mark in self.load_viewed_marks() if mark != fingerprint] + [fingerprint] * viewed

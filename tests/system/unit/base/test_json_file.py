@@ -4,11 +4,11 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.json_file import JsonFile, stored_as
 
 
 def names(fields):
-    return expect_type(list, fields["names"])
+    return list(stored_as(tuple[str, ...], "names")(fields))
 
 
 def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothing_else(tmp_path):
@@ -39,3 +39,14 @@ def test_file_when_locked_then_a_second_writer_is_kept_out(tmp_path):
     file = JsonFile(Disk(), f"{tmp_path}/names.json")
     with file.hold_lock(), pytest.raises(BlockingIOError), file.hold_lock(wait=False):
         pass
+
+
+@pytest.mark.parametrize("old", [b"", b"{half", b'{"names": 7}'])
+def test_write_when_the_file_is_damaged_then_it_is_kept_beside_the_new_one(tmp_path, old):
+    path, parse = tmp_path / "names.json", stored_as(tuple[str, ...], "names")
+    path.write_bytes(old)
+    file = JsonFile(Disk(), str(path))
+    file.write({"names": ["a"]}, parse)
+    file.write({"names": ["b"]}, parse)
+    assert file.read(parse) == ("b",)
+    assert [kept.read_bytes() for kept in tmp_path.glob("names.json.damaged-*")] == [old]
