@@ -213,7 +213,7 @@ KEYS = (
         SettingSpec(name, SettingType.TEXT, "", f"A shell command to run when {what}.")
         for name, what in ON_CHANGE.items()
     ),
-    SettingSpec("check_secs", SettingType.SECONDS, 1800, "Seconds after which a check at a turn's end fails."),
+    SettingSpec("check_secs", SettingType.SECONDS, 1800, "Seconds after which a check or its set-up fails."),
     SettingSpec("command_secs", SettingType.SECONDS, 30, "Seconds after which a command like `on_done` is stopped."),
 )
 """All settings, in display order."""

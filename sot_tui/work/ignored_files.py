@@ -31,18 +31,19 @@ def list_copy_patterns(source: str) -> list[str]:
 def copy_project_files(source: str, top: str) -> tuple[str, ...]:
     """Copy the files that the project's settings name into a worktree, if it ignores them. Return any errors."""
     try:
-        patterns = list_copy_patterns(source)
-        if not patterns or not os.path.lexists(f"{source}/.git"):
-            return ()
-        options = [f"--exclude={pattern}" for pattern in patterns]
-        # `.env` must not match inside installed packages, and searching them is slow.
-        skipped = [f":(exclude,glob)**/{name}/**" for name in _DEPENDENCY_FOLDERS if all(map(_is_env_file, patterns))]
-        names = git.read_nul_separated_output(
-            source, "ls-files", "-z", "--others", "--ignored", *options, "--", *skipped
-        )
-        return copy_ignored_files(source, top, names)
+        names = list_files_to_copy(source, list_copy_patterns(source))
+        return copy_ignored_files(source, top, names) if names else ()
     except (OSError, SotError) as error:
         return (f"the ignored files were not copied: {describe_error(error)}",)
+
+
+def list_files_to_copy(source: str, patterns: Sequence[str]) -> list[str]:
+    if not patterns or not os.path.lexists(f"{source}/.git"):
+        return []
+    options = [f"--exclude={pattern}" for pattern in patterns]
+    # `.env` must not match inside installed packages, and searching them is slow.
+    skipped = [f":(exclude,glob)**/{name}/**" for name in _DEPENDENCY_FOLDERS if all(map(_is_env_file, patterns))]
+    return git.read_nul_separated_output(source, "ls-files", "-z", "--others", "--ignored", *options, "--", *skipped)
 
 
 def _is_env_file(pattern: str) -> bool:

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.base.git.check import CheckState
-from sot_tui.work.checks.run import pick_failure_line
+from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 
@@ -77,8 +77,8 @@ def test_command_that_the_user_did_not_approve_does_not_run(project, shop, tmp_p
 
 def test_check_that_hangs_fails_at_its_time_limit(shop):
     shop.add("a", {"x": "x\n"})
-    shop.gate.touch()
-    check = shop.check("a", time_limit=1).check
+    shop.use(check="test ! -e x || sleep 600")
+    check = shop.check("a", time_limit=2).check
     assert check.state is CheckState.FAILED
     assert "did not finish" in check.summary
 

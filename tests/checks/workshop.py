@@ -59,6 +59,9 @@ class Workshop:
     def choose(self, *, check_turns):
         question.save_answer(str(self.project.work), ProjectRecipe(check=self.command), check_turns=check_turns)
 
+    def use(self, **settings):
+        question.save_answer(str(self.project.work), ProjectRecipe(**settings), check_turns=True)
+
     def runs(self):
         """Return each run's pid, niceness and file names."""
         return [line.split() for line in self._log.read_text().splitlines()]

@@ -74,7 +74,7 @@ def test_landing_when_the_base_fails_too_then_no_agent_is_blamed(project, runs):
     project.commit("bad")
     before = project.snapshot()
     assert land(project, "abc", code=1).count("also fails on main alone") == 3
-    assert (project.snapshot(), len(runs())) == (before, 3)
+    assert (project.snapshot(), len(runs())) == (before, 5)  # each failure twice, and the base
 
 
 @pytest.mark.parametrize("method", METHODS)

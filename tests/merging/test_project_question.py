@@ -22,7 +22,7 @@ PIP = "python3 -m venv .venv && .venv/bin/pip install -q"
 @pytest.mark.parametrize(
     ("files", "setup", "check"),
     [
-        ({**PYTHON, "uv.lock": 'name = "pytest"'}, "uv sync --extra dev", "uv run python -m pytest"),
+        ({**PYTHON, "uv.lock": 'name = "pytest"'}, "uv sync --extra dev --locked", "uv run python -m pytest"),
         (
             {**PYTHON, "poetry.lock": ""},
             "POETRY_VIRTUALENVS_IN_PROJECT=1 poetry install -E dev",

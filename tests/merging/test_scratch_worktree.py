@@ -55,6 +55,7 @@ def test_scratch_when_reused_then_only_generated_folders_and_no_other_checkout_c
     project.git("config", "sot-tui.setup", "mkdir -p deps.o; echo x >>deps.o/runs")
     facts = '$(cat deps.o/runs env.o one) $(ls) "[$VIRTUAL_ENV$SOT_COMM_NAME]" ${PYTHONPATH#$PWD}'
     damage = "echo edited >one; mkdir left.o; touch left.o/x; chmod 500 left.o; git tag stray; git commit -qam stray"
+    damage += "; git show HEAD~:one >one"  # a check that leaves a tracked file changed fails
     project.git("config", "sot-tui.check", f"echo {facts} >>{tmp_path}/seen; {damage}")
     environ = {"VIRTUAL_ENV": f"{project.work}/.venv", "PYTHONPATH": f"{project.work}/src", "SOT_COMM_NAME": "me"}
     for name in "ab":

@@ -26,6 +26,14 @@ class CheckState(Enum):
     NOT_RUN = "not_run"
 
 
+class PassEvidence(NamedTuple):
+    """What is known about a pass beyond its exit code. All text is untrusted."""
+
+    first_failure: str = ""
+    """What failed at the first run, if it passed only at the second."""
+    warning: str = ""
+
+
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
@@ -60,11 +68,17 @@ class WorkCheck(NamedTuple):
     """The first few files in which the work conflicts with its base; None if that is not known."""
     project_has_none: bool = False
     """It was not run because the project has no check."""
+    evidence: PassEvidence = PassEvidence()
+
+    def without_result(self, state: CheckState) -> WorkCheck:
+        return self._replace(
+            state=state, summary="", commit="", changed_tests=(), conflicts=None, evidence=PassEvidence()
+        )
 
     @property
     def needs_a_look(self) -> bool:
-        is_fine = self.state in {CheckState.PASSED, CheckState.NO_CHANGES} and not self.changed_tests
-        return self.is_final and not is_fine
+        is_in_doubt = bool(self.changed_tests or self.evidence.first_failure)
+        return self.is_final and (is_in_doubt or self.state not in {CheckState.PASSED, CheckState.NO_CHANGES})
 
     @property
     def is_final(self) -> bool:

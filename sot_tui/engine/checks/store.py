@@ -50,14 +50,13 @@ class CheckRecord(NamedTuple):
 
     def restart(self, state: CheckState) -> CheckRecord:
         """Return this record without its result. If a try was on its way, that attempt begins."""
-        old = self.check
-        check = old._replace(state=state, summary="", commit="", changed_tests=(), will_retry=False, conflicts=None)
-        return self._replace(check=check._replace(attempt=old.attempt + old.will_retry))
+        attempt = self.check.attempt + self.check.will_retry
+        return self._replace(check=self.check.without_result(state)._replace(will_retry=False, attempt=attempt))
 
     def with_result(self, report: CheckReport) -> CheckRecord:
         names = ("state", "summary", "branch", "base", "commit", "changed_tests", "conflicts", "project_has_none")
         found = {name: getattr(report.check, name) for name in names}
-        return self._replace(check=self.check._replace(**found), details=report.details)
+        return self._replace(check=self.check._replace(**found, evidence=report.check.evidence), details=report.details)
 
 
 class StoredChecks(NamedTuple):

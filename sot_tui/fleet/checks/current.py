@@ -36,7 +36,7 @@ def get_check_to_show(agent: AgentView, now: float) -> WorkCheck | None:
     """Like `get_current_check`, but a check that is still to come is returned too, with its tries."""
     if agent.check is None or get_current_check(agent, now):
         return agent.check
-    return agent.check._replace(state=CheckState.AFTER_TURN, summary="", commit="", changed_tests=(), conflicts=None)
+    return agent.check.without_result(CheckState.AFTER_TURN)
 
 
 def list_passed_agents(fleet: Fleet, repository: str, now: float) -> list[AgentView]:

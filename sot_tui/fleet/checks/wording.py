@@ -22,12 +22,23 @@ def describe_check(check: WorkCheck | None) -> str:
         return f"try {check.attempt + 1} of {check.tries}"
     if check.state is CheckState.AFTER_TURN and check.has_tries_left:
         return f"try {check.attempt} of {check.tries}"
-    return "passed, tests changed" if check.changed_tests else _WORDS.get(check.state, "")
+    return f"passed · {notes[0][0]}" if (notes := _list_notes(check)) else _WORDS.get(check.state, "")
+
+
+def _list_notes(check: WorkCheck) -> list[tuple[str, str]]:
+    """Return what qualifies a pass, in a few words and in full. The most important comes first."""
+    evidence, notes = check.evidence, []
+    if check.changed_tests:
+        notes.append(("tests changed", f"Changed {', '.join(check.changed_tests)}"))
+    if evidence.first_failure:
+        notes.append(("second run", f"Its first run failed: {evidence.first_failure}"))
+    return notes
 
 
 def explain_check(check: WorkCheck) -> str:
-    """Return what the user should look at: the failure, or the tests that changed."""
-    return f"Changed {', '.join(check.changed_tests)}" if check.changed_tests else check.summary
+    """Return what the user should look at: the failure, or what a pass does not cover."""
+    parts = (check.summary, *(text for _, text in _list_notes(check)), check.evidence.warning)
+    return ". ".join(filter(None, parts))
 
 
 def describe_check_in_full(check: WorkCheck) -> str:
@@ -41,6 +52,8 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "at": format_timestamp(check.at) if check.at else None,
         "commit": check.commit or None,
         "changed_tests": list(check.changed_tests),
+        "first_failure": check.evidence.first_failure or None,
+        "warning": check.evidence.warning or None,
         "conflicts": None if check.conflicts is None else list(check.conflicts),
         "attempt": check.attempt,
         "tries": max(1, check.tries),

@@ -131,4 +131,5 @@ def _describe_result(check: WorkCheck | None, output: CheckOutput) -> str:
         )
     if check.state is CheckState.AFTER_TURN:
         return "Its work is checked when it has finished a turn."
-    return output.fault or (explain_check(check) if check.changed_tests else output.message)
+    notes = explain_check(check) if check.state is CheckState.PASSED else ""
+    return output.fault or ". ".join(filter(None, (notes, output.message)))

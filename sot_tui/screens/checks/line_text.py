@@ -13,11 +13,7 @@ from sot_tui.screens.widgets.lines import StyledTextSpan
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
 
-_SHORT = {
-    "check failed": "failed",
-    "passed, tests changed": "tests changed",
-    "base fails too": "base fails",
-}
+_SHORT = {"check failed": "failed", "base fails too": "base fails"}
 
 
 def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> list[StyledTextSpan]:
@@ -28,7 +24,10 @@ def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> lis
         return []  # a question, an error or the title needs the room
     style = "warn" if check.needs_a_look else "done" if check.state is CheckState.PASSED else "second"
     words = words.replace("check passed", "passed")
-    words = _SHORT.get(words, words) if narrow else words + "…" * (check.state is CheckState.CHECKING)
+    if narrow:
+        words = _SHORT.get(words, words).removeprefix("passed · ")
+    elif check.state is CheckState.CHECKING:
+        words += "…"
     return [StyledTextSpan(f" {words}", style)]
 
 

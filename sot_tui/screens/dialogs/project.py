@@ -91,6 +91,11 @@ class ProjectDialog(YesNoDialog[bool]):
                         show.make_sanitized_content("Run check"), classes="project-label"
                     )
                     yield Horizontal(heading, self._when)
+            if notes := self._question.notes:
+                with VerticalScroll(id="project-notes"):
+                    yield from (
+                        show.SanitizedTextWidget(show.make_sanitized_content(note, "$second")) for note in notes
+                    )
             with Horizontal(id="project-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="project-back")
                 yield ConfirmationButton("Accept", "confirm", id="project-confirm", variant="primary")

@@ -13,7 +13,7 @@ def check_project(_: DoctorCheckInputs) -> list[DoctorFinding]:
     if not (top := git.read_output_or_empty(".", "rev-parse", "--show-toplevel")):
         return []
     try:
-        missing = question.list_missing_settings(top)
+        missing = question.list_missing_settings(question.read_question(top, only_if_due=True))
     except (SotError, OSError) as error:
         return [DoctorFinding(FindingLevel.WARN, "project", f"its settings are not known: {describe_error(error)}")]
     return [DoctorFinding(FindingLevel.WARN, "project", problem, command) for problem, command in missing]

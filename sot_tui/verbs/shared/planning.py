@@ -163,6 +163,8 @@ def _settle_project(engine: LocalEngineClient | RemoteDaemonSession, folder: str
     if question and (question.is_new or not (question.is_setup_approved and question.is_check_approved)):
         settings = question.proposed._asdict().items()
         print_stderr(*(f"  {name:<9} {sanitize_line(value, len(value) + 1)}" for name, value in settings if value))
+        for note in question.notes:
+            print_stderr(sanitize_line(note, 600))
         if _ask("Use these settings in this project's worktrees?"):
             engine.run_command("save_project_settings", folder=folder, answer=encode_value(question.proposed))
 

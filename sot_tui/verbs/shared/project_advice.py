@@ -11,10 +11,12 @@ from sot_tui.work.working_copy import approval, question
 
 def print_missing_settings(prefix: str, folder: str) -> None:
     with suppress(SotError, OSError):  # the command itself reports a repository that cannot be read
-        if missing := question.list_missing_settings(folder):
+        asked = question.read_question(folder, only_if_due=True)
+        if missing := question.list_missing_settings(asked):
             print_stderr(
                 f"{prefix} this project is not set up: {'; '.join(item.problem for item in missing)}.",
                 f"To set it up, {approval.HOW_TO_ANSWER}, or run:",
                 *(f"  {item.command}" for item in missing),
+                *asked.notes,
                 "An existing worktree is then set up when sot-tui next starts an agent in it.",
             )

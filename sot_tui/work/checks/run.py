@@ -5,17 +5,15 @@ No file, index or ref of the user's changes, no git hook runs, and only approved
 
 from __future__ import annotations
 
-import re
-
-from sot_tui.base.clock import format_age
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.git.check import CheckState, PassEvidence, WorkCheck
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import checkout, git, project
 from sot_tui.work.branches import stacked
 from sot_tui.work.checks import inputs
 from sot_tui.work.checks.changed_tests import find_changed_tests
+from sot_tui.work.checks.output import SUMMARY_CHARS, pick_failure_line
 from sot_tui.work.checks.values import CheckInputs, CheckReport
 from sot_tui.work.conflict_forecast import MAX_LISTED_PATHS
 from sot_tui.work.merge import locking, passed_trees, plan as plans, prompts, uncommitted, wording, workbench
@@ -24,38 +22,22 @@ from sot_tui.work.merge.dry_run import TrialMergeResult
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from sot_tui.work.checks.values import CheckDetails
     from sot_tui.work.merge.context import MergeContext, MergeResult
     from sot_tui.work.merge.plan import MergePlan
-
-_SUMMARY_CHARS = 300
-_FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
-_WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error) "
-
-
-def pick_failure_line(output: Sequence[str]) -> str:
-    """Return the line of a failed command's output that most likely says what failed, or ""."""
-    lines = [line for line in output if not re.match(_WRAPPER_LINE, line)] or output
-    matches = (line for pattern in _FAILURE_LINES for line in lines if re.search(pattern, line))
-    # The scratch worktree's long path would push a file's name off the line.
-    return re.sub(
-        r"(?<![^\s(])/[^\s(]*/(?=[^\s/]+/[^\s/])", "…/", next(matches, lines[-1] if lines else "").strip()[:4000]
-    )
 
 
 class TurnCheck:
     """One check of one folder. `earlier` is from the same agent's previous check."""
 
     def __init__(self, context: MergeContext, folder: str, earlier: CheckDetails, time_limit: float) -> None:
-        self._caller, self._folder, self._earlier, self._time_limit = context, folder, earlier, time_limit
+        self._caller, self._folder, self._earlier = context, folder, earlier
         self._context = context._replace(
-            on_output=self._add_output, on_stage=self._note_stage, is_cancelled=self._must_stop
+            on_output=self._add_output, on_stage=self._note_stage, is_cancelled=self._must_stop, time_limit=time_limit
         )
         self._check = WorkCheck()
         self._details = earlier._replace(inputs=CheckInputs(), command="", work_tree="")
-        self._output, self._deadline, self._is_on_base = b"", float("inf"), False
+        self._output, self._is_on_base = b"", False
         self._commands: dict[MergeStage, str] = {}
         self._conflict = self._conflict_prompt = ""
 
@@ -90,7 +72,8 @@ class TurnCheck:
             commit = stacked.create_snapshot(top, commit, tree)
             plan = plans.plan_merge_of_committed_work(plan.work_tree._replace(head=commit), occupants)
         self._check = self._check._replace(commit=commit, conflicts=plan.result.conflicts[:MAX_LISTED_PATHS])
-        self._details = self._details._replace(work_tree=tree, command=plan.settings.check)
+        evidence = self._earlier.evidence if tree == self._earlier.work_tree else PassEvidence()
+        self._details = self._details._replace(work_tree=tree, command=plan.settings.check, evidence=evidence)
         if conflicts := plan.result.conflicts:
             self._conflict = f"{wording.describe_conflict(plan, conflicts)}, so it was checked alone"
             asked = plan._replace(uncommitted_files=names)
@@ -110,43 +93,40 @@ class TurnCheck:
         if any(plan.defects):
             prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
             return self._report(CheckState.FAILED, wording.describe_merge_result_defects(plan, plan.defects), prompt)
-        is_known = passed_trees.has_passed(plan, tree)
+        is_known, evidence = passed_trees.has_passed(plan, tree), self._details.evidence
         if not is_known:
             self._commands = {MergeStage.SETUP: plan.settings.setup, MergeStage.CHECK: plan.settings.check}
-            self._start_timer()
             try:
-                workbench.check_predicted_result(self._context, plan)
+                found = workbench.check_predicted_result(self._context, plan)
             except MergeStoppedError as stopped:
                 return self._report_failure(plan, stopped.result)
             passed_trees.record_pass(plan, tree)
+            # A race in the same work has not gone away because it did not show this time.
+            evidence = found._replace(first_failure=found.first_failure or evidence.first_failure)
         is_same_work = self._earlier.work_tree == self._details.work_tree
         changed = self._earlier.changed_tests if is_same_work else ()
         changed = changed or find_changed_tests(top, plan.settings.check, base, tree, self._earlier)
-        self._check = self._check._replace(changed_tests=changed)
-        self._details = self._details._replace(changed_tests=changed, failed_tree="", failed_base="")
+        self._check = self._check._replace(changed_tests=changed, evidence=evidence)
+        self._details = self._details._replace(changed_tests=changed, evidence=evidence, failed_tree="", failed_base="")
         return self._report(CheckState.PASSED, "The same files passed before" if is_known else "")
 
     def _report_failure(self, plan: MergePlan, result: MergeResult) -> CheckReport:
         output, state, message = self._read_output(), CheckState.FAILED, result.message
-        summary = pick_failure_line(output) if result.failure is MergeFailureReason.CHECK else ""
+        summary = pick_failure_line(output) if message.startswith("The check failed") else ""
         if result.failure is MergeFailureReason.CANCELLED:
-            if not self._is_out_of_time():
-                return self._report(CheckState.CHECKING, "")
-            message = f"The check did not finish in {format_age(self._time_limit)}"
-            if self._is_on_base:
-                state, message = CheckState.BASE_FAILS, f"{message} on {plan.target} alone, and failed with this work"
-        elif result.failure is MergeFailureReason.PROJECT:
+            return self._report(CheckState.CHECKING, "")
+        if result.failure is MergeFailureReason.PROJECT:
             state = CheckState.BASE_FAILS if self._is_on_base else CheckState.NOT_RUN
         if not self._details.failed_tree:
             self._details = self._details._replace(failed_tree=plan.result.tree, failed_base=plan.commits.start)
         if state is not CheckState.FAILED:
             return self._report(state, message)
         command = plan.settings.setup if result.failure is MergeFailureReason.SETUP else plan.settings.check
-        tail = result.output or [sanitize_line(line, _SUMMARY_CHARS) for line in output[-20:]]
-        return self._report(state, message, prompts.build_failed_check_prompt(plan, message, command, tail), summary)
+        prompt = prompts.build_failed_check_prompt(plan, message, command, result.output)
+        return self._report(state, message, prompt, summary)
 
     def _report(self, state: CheckState, message: str, prompt: str = "", summary: str = "") -> CheckReport:
-        summary = "" if state is CheckState.PASSED else sanitize_line(summary or message, _SUMMARY_CHARS)
+        summary = "" if state is CheckState.PASSED else sanitize_line(summary or message, SUMMARY_CHARS)
         if state in {CheckState.PASSED, CheckState.FAILED}:
             message = ". ".join(filter(None, (message, self._conflict)))
             prompt = "\n\n".join(filter(None, (self._conflict_prompt, prompt)))
@@ -167,16 +147,8 @@ class TurnCheck:
     def _note_stage(self, stage: MergeStage) -> None:
         if stage in self._commands:  # the result shows one command, so it keeps only that one's output
             self._output, self._details = b"", self._details._replace(command=self._commands[stage])
-        if stage is MergeStage.BASE:
-            self._is_on_base = True
-            self._start_timer()
+        self._is_on_base |= stage is MergeStage.BASE
         self._caller.on_stage(stage)
 
-    def _start_timer(self) -> None:
-        self._deadline = self._context.home.clock.monotonic() + self._time_limit
-
-    def _is_out_of_time(self) -> bool:
-        return self._context.home.clock.monotonic() > self._deadline
-
     def _must_stop(self) -> bool:
-        return self._caller.is_cancelled() or self._is_out_of_time() or locking.is_merge_waiting(self._check.repository)
+        return self._caller.is_cancelled() or locking.is_merge_waiting(self._check.repository)

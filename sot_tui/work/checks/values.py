@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.base.git.check import PassEvidence, WorkCheck
 from sot_tui.base.light_typing import NamedTuple
 
 
@@ -35,6 +35,8 @@ class CheckDetails(NamedTuple):
     failed_base: str = ""
     changed_tests: tuple[str, ...] = ()
     has_passed: bool = False
+    evidence: PassEvidence = PassEvidence()
+    """That of `work_tree`'s last pass. It outlasts a move of the base."""
 
 
 class CheckReport(NamedTuple):

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import os
+from functools import cached_property
 
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.clock import format_age
+from sot_tui.base.config import load_config
+from sot_tui.base.git.check import PassEvidence
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import short_hash
+from sot_tui.work import git, project
+from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.merge import prompts
-from sot_tui.work.merge.context import (
-    CommandExitAndOutput,
-    MergeFailureReason,
-    MergeStage,
-    MergeStoppedError,
-    run_cancellable_command,
-)
+from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError, OutputTail
 from sot_tui.work.shell.commands import prepare_command
-from sot_tui.work.working_copy import disposable, isolation, question, teardown
+from sot_tui.work.working_copy import databases, disposable, isolation, ports, question, teardown
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
@@ -23,6 +24,16 @@ if TYPE_CHECKING:
 
 _COMMAND_NOT_FOUND = 127
 _SETUP, _CHECK = MergeFailureReason.SETUP, MergeFailureReason.CHECK
+
+
+class StepOutcome(NamedTuple):
+    """How one run of the set-up or the check ended."""
+
+    failure: str = ""
+    """Such as `failed (exit 1)`; empty if it passed."""
+    code: int = 0
+    """0 too if it ran out of time or rewrote files, which no second run would change."""
+    output: tuple[str, ...] = ()
 
 
 class ScratchCommands:
@@ -34,21 +45,40 @@ class ScratchCommands:
     def __init__(self, context: MergeContext, scratch: ScratchWorktree) -> None:
         self._context, self._scratch = context, scratch
         self._commands = {_SETUP: scratch.plan.settings.setup, _CHECK: scratch.plan.settings.check}
-        self._needs_teardown = self._is_on_base = False
+        self._needs_teardown = self._is_quiet = False
+        self._time_limit = context.time_limit or load_config(os.environ).get_seconds("check_secs")
+
+    @cached_property
+    def _environ(self) -> dict[str, str]:
+        """As in CI: runners neither watch nor ask, and use no server or container of the user's."""
+        environ = self._scratch.command_environ
+        return environ | {
+            "CI": "true",
+            "GIT_TERMINAL_PROMPT": "0",
+            "PORT": environ[ports.VARIABLE],
+            "COMPOSE_PROJECT_NAME": f"sot-check-{short_hash(self._scratch.path)}",
+        }
 
     def set_up(self, base: tuple[str, str] | None) -> None:
         if self._commands[_SETUP]:
             self._context.begin_stage(MergeStage.SETUP)
-        if (outcome := self._run_setup()).code:
+        if (outcome := self._run_setup()).failure:
             raise self._explain_failure(_SETUP, outcome, base)
 
-    def check(self, base: tuple[str, str] | None) -> None:
+    def check(self, base: tuple[str, str] | None) -> PassEvidence:
         self._context.begin_stage(MergeStage.CHECK)
         self._refuse_foreign_code()
-        outcome = self._run(_CHECK)
+        copied = disposable.read_record(self._scratch.working_copy.git_folder)
+        if warning := databases.describe_shared_database(self._scratch.path, copied):
+            self._context.on_output(f"{warning}\n".encode())
+        commit, outcome = self._scratch.read_git_output("rev-parse", "HEAD"), self._run(_CHECK)
         self._refuse_foreign_code()  # the check may have linked packages itself
-        if outcome.code:
+        if not outcome.failure:
+            return PassEvidence(warning=warning)
+        may_be_flaky = outcome.code not in {0, _COMMAND_NOT_FOUND}
+        if not may_be_flaky or self._run_afresh(MergeStage.RERUN, commit, _CHECK):
             raise self._explain_failure(_CHECK, outcome, base)
+        return PassEvidence(pick_failure_line(outcome.output) or f"It {outcome.failure}", warning)
 
     def close(self) -> None:
         self._tear_down()
@@ -59,15 +89,15 @@ class ScratchCommands:
         plan, scratch, command = self._scratch.plan, self._scratch, self._scratch.plan.settings.teardown
         if self._needs_teardown and command and teardown.may_run(plan.checkout, command, plan.consent.teardown):
             self._needs_teardown = False
-            if failure := teardown.run_teardown(scratch.path, command, scratch.command_environ):
+            if failure := teardown.run_teardown(scratch.path, command, self._environ):
                 self._context.on_output(os.fsencode(f"\nThe {failure}\n"))
 
-    def _run_setup(self) -> CommandExitAndOutput:
+    def _run_setup(self) -> StepOutcome:
         settings, scratch = self._scratch.plan.settings, self._scratch
         self._tear_down()
         scratch.add_ignored_files_and_submodules()
         if not settings.setup:
-            return CommandExitAndOutput(0, [])
+            return StepOutcome()
         outcome = self._run(_SETUP)
         if outcome.code and settings.generated and not scratch.is_new:  # it may work only in a new worktree
             self._tear_down()
@@ -76,17 +106,42 @@ class ScratchCommands:
             return self._run(_SETUP)
         return outcome
 
-    def _run(self, step: MergeFailureReason) -> CommandExitAndOutput:
-        scratch, command = self._scratch, self._commands[step]
+    def _run(self, step: MergeFailureReason) -> StepOutcome:
+        """Run a step. One that rewrites tracked files, such as a stale lock file, has not passed what would land."""
+        import shutil  # noqa: PLC0415  (slow to import)
+
+        top, folder = self._scratch.path, self._scratch.working_copy.git_folder
+        index = {"GIT_INDEX_FILE": shutil.copy2(f"{folder}/index", f"{folder}/index-before")}  # it may run `git add`
+        diff = (f"--git-dir={folder}", f"--work-tree={top}", "diff", "--name-only", "-z", "--ignore-submodules=all")
+        before = git.read_nul_separated_output(top, *diff, extra_env=index)  # wrong line ends always count as changed
+        if (outcome := self._run_command(step, self._commands[step])).failure:
+            return outcome
+        names = sorted(set(git.read_nul_separated_output(top, *diff, extra_env=index)) - set(before))
+        return outcome._replace(failure=f"rewrote the tracked {join_names_with_limit(names, 3)}") if names else outcome
+
+    def _run_command(self, step: MergeFailureReason, command: str) -> StepOutcome:
+        scratch, context, tail = self._scratch, self._context, OutputTail()
         if cause := isolation.find_shared_install(scratch.working_copy, command, scratch.command_environ):
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The {step.value} was refused: {cause}")
         self._needs_teardown = True
-        argv, environ = prepare_command(command, scratch.command_environ, scratch.path)
+        argv, environ = prepare_command(command, self._environ, scratch.path)
+        deadline = context.home.clock.monotonic() + self._time_limit
+
+        def on_output(data: bytes) -> None:
+            context.raise_if_cancelled()
+            tail.append_output(data)
+            context.on_output(b"" if self._is_quiet else data)
+            if context.home.clock.monotonic() > deadline:
+                raise TimeoutError
+
         # A server that the set-up starts is for the check, if a teardown will stop it.
-        serves_check = step is _SETUP and bool(self._scratch.plan.settings.teardown)
-        return run_cancellable_command(
-            self._context, argv, scratch.path, environ, show_output=not self._is_on_base, stop_children=not serves_check
-        )
+        serves_check = step is _SETUP and bool(scratch.plan.settings.teardown)
+        try:
+            code = project.run_program(argv, scratch.path, environ, on_output, stop_children=not serves_check)
+            failure = f"failed (exit {code})" if code else ""
+        except TimeoutError:
+            code, failure = 0, f"did not finish in {format_age(self._time_limit)}"
+        return StepOutcome(failure, code, tuple(tail.get_last_lines()))
 
     def _refuse_foreign_code(self) -> None:
         scratch = self._scratch
@@ -94,35 +149,37 @@ class ScratchCommands:
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The check was refused: {cause}")
 
     def _explain_failure(
-        self, step: MergeFailureReason, outcome: CommandExitAndOutput, base: tuple[str, str] | None
+        self, step: MergeFailureReason, outcome: StepOutcome, base: tuple[str, str] | None
     ) -> MergeStoppedError:
-        plan, message = self._scratch.plan, f"The {step.value} failed (exit {outcome.code})"
+        plan, message = self._scratch.plan, f"The {step.value} {outcome.failure}"
         missing, left_out = self._list_missing_ignored_paths(), plan.files_left_out
         ran_without = ""
         if count := len(left_out):
             ran_without = (
                 f". It ran without {count:,} uncommitted file{'s' * (count > 1)}: {join_names_with_limit(left_out, 3)}"
             )
-        if base and self._fails_on_base(step, base[1]):
+        if base and self._run_afresh(MergeStage.BASE, base[1], step) is step:
             message += f", and also fails on {base[0]} alone{self._describe_what_is_missing(missing, outcome)}"
             step, prompt = MergeFailureReason.PROJECT, ""
         else:
             message += self._describe_what_is_missing(list(filter(question.is_local_settings_file, missing)), outcome)
             subject = f"The {step.value} `{self._commands[step]}`"
+            subject += "" if outcome.code else f" {outcome.failure}, so it"
             prompt = prompts.build_failed_command_prompt(plan, subject, outcome.output)
         error = MergeStoppedError(step, message + ran_without, prompt, outcome.output)
         error.result = error.result._replace(ran_without_files=bool(left_out))
         return error
 
-    def _fails_on_base(self, step: MergeFailureReason, commit: str) -> bool:
-        self._context.begin_stage(MergeStage.BASE)
+    def _run_afresh(self, stage: MergeStage, commit: str, last: MergeFailureReason) -> MergeFailureReason | None:
+        """Run the steps up to `last` on a commit, without what earlier runs left. Return the one that fails."""
+        self._context.begin_stage(stage)
         self._tear_down()
-        self._is_on_base, self._scratch.is_new = True, False
+        self._is_quiet, self._scratch.is_new = True, False
         self._scratch.run_git_without_hooks("reset", "--quiet", "--hard", commit)
         self._scratch.restore_files()
-        if self._run_setup().code:
-            return step is _SETUP
-        return step is _CHECK and bool(self._run(_CHECK).code)
+        if self._run_setup().failure:
+            return _SETUP
+        return _CHECK if last is _CHECK and self._run(_CHECK).failure else None
 
     def _list_missing_ignored_paths(self) -> list[str]:
         """List what the user's checkout has and the scratch worktree lacks, with files such as `.env` first."""
@@ -133,7 +190,7 @@ class ScratchCommands:
         missing = [name for name in names if not os.path.lexists(f"{self._scratch.path}/{name}")]
         return sorted(missing, key=lambda name: not question.is_local_settings_file(name))
 
-    def _describe_what_is_missing(self, missing: list[str], outcome: CommandExitAndOutput) -> str:
+    def _describe_what_is_missing(self, missing: list[str], outcome: StepOutcome) -> str:
         text, plan = "", self._scratch.plan
         if files := [name for name in missing if not disposable.is_cache(plan.checkout, name)]:
             text += f". Ignored files that were not copied for it: {join_names_with_limit(files, 4)}"

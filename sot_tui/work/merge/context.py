@@ -25,6 +25,7 @@ class MergeStage(Enum):
     BUILDING = "merging"
     SETUP = "setting up"
     CHECK = "checking"
+    RERUN = "failed; running it once more"
     BASE = "failed; trying the base alone"
     HALVING = "failed; finding the task at fault"
     LANDING = "landing"
@@ -102,6 +103,8 @@ class MergeContext(NamedTuple):
     """Polled ten times a second until the target starts to move."""
     log: Callable[[str, bool], None] | None = None
     """Receives the log line and whether it reports a success. By default it is appended to the event log file."""
+    time_limit: float = 0.0
+    """Seconds for one run of the set-up or the check. By default, the setting `check_secs`."""
 
     def raise_if_cancelled(self) -> None:
         if self.is_cancelled():

@@ -93,6 +93,8 @@ class _Landing:
         self._failures: dict[int, MergeResult] = {}
         self._check_errors: dict[str, MergeStoppedError | None] = {}
         """The outcome of each tree's check."""
+        self._first_failure = ""
+        """What failed in a check that passed at its second run."""
         self._is_rehearsal, self._runs_commands = False, True
         self._is_halving = self._has_run_check = self._has_tried_base = False
         self._bench = Workbench(context._replace(on_stage=self._report_stage), list(self._heads))
@@ -148,6 +150,8 @@ class _Landing:
         log_merge_event(
             self._context, plan.repo.project_path, f"{summary} ({old[:12]}..{new[:12]}){skipped}", good=True
         )
+        if self._first_failure:
+            summary += f". The check passed only at its second run. First: {self._first_failure}"
         return MergeResult(ok=True, message=summary, commit=new, previous_commit=old)
 
     # -- building ------------------------------------------------------------------------------------------------------
@@ -271,7 +275,7 @@ class _Landing:
                 self._context.on_output(f"\nChecking {count} task{'s together' if count > 1 else ''}\n".encode())
             try:
                 self._has_run_check = True
-                self._bench.check(plan, commit, tree, base)
+                self._first_failure = self._bench.check(plan, commit, tree, base).first_failure or self._first_failure
                 self._check_errors[tree] = None
             except MergeStoppedError as stopped:
                 reason = stopped.result.failure

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Self
 
+    from sot_tui.base.git.check import PassEvidence
     from sot_tui.work.merge.context import MergeContext
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
@@ -87,7 +88,7 @@ class Workbench:
         self._context.begin_stage(MergeStage.BUILDING)
         self._set_up_tree = plan.result.tree
 
-    def check(self, plan: MergePlan, commit: str, tree: str, base: tuple[str, str] | None) -> None:
+    def check(self, plan: MergePlan, commit: str, tree: str, base: tuple[str, str] | None) -> PassEvidence:
         """Run the set-up and the check on a commit, which a failure blames on `plan`."""
         began = self._context.home.clock.monotonic()
         try:
@@ -101,10 +102,11 @@ class Workbench:
             scratch.plan = plan
             if self._set_up_tree != tree:
                 commands.set_up(base)
-            commands.check(base)
+            evidence = commands.check(base)
         finally:
             self._close()  # the check may have changed anything there
         passed_trees.record_duration(plan, self._context.home.clock.monotonic() - began)
+        return evidence
 
     def _check_out(self, plan: MergePlan) -> tuple[ScratchWorktree, ScratchCommands]:
         if self._open and self._open[0].plan.hooks == plan.hooks:
@@ -127,13 +129,14 @@ def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: 
     if plan.settings.check:
         with locking.lock_repository(context, plan.common), Workbench(context) as bench:
             on_branch = plan._replace(target=plan.source.branch, source=plan.source._replace(head=commit))
-            bench.check(on_branch, commit, "", (plan.target, plan.commits.fork))
+            if failure := bench.check(on_branch, commit, "", (plan.target, plan.commits.fork)).first_failure:
+                context.on_output(f"\nThe check passed only at its second run. First: {failure}\n".encode())
 
 
-def check_predicted_result(context: MergeContext, plan: MergePlan) -> None:
+def check_predicted_result(context: MergeContext, plan: MergePlan) -> PassEvidence:
     """Run the set-up and the check on the tree that a plan predicts, without hooks. The caller holds the merge lock."""
     commit, base, tree = plan.source.head, plan.commits.start, plan.result.tree
     if git.read_output(plan.source.path, "rev-parse", f"{commit}^{{tree}}") != tree:
         commit = dry_run.commit_tree(plan.source.path, tree, base, commit)
     with Workbench(context) as bench:
-        bench.check(plan, commit, tree, (plan.target, base))
+        return bench.check(plan, commit, tree, (plan.target, base))

@@ -9,7 +9,7 @@ import shlex
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, project, worktrees
-from sot_tui.work.working_copy import approval, disposable, setup_command, toolchains
+from sot_tui.work.working_copy import approval, databases, disposable, setup_command, toolchains
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 
 _LOCAL_SETTINGS = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.npmrc|\.dev\.vars|local_settings\.py)$")
@@ -38,9 +38,14 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
     config = project.read_git_config(top)
     settings, stored = project.parse_project_settings(config), dict(config)
     current = proposed = ProjectRecipe(shlex.join(settings.copy), settings.setup, settings.check, settings.teardown)
+    notes: list[str] = []
     if not (only_if_due and settings.was_asked):
         guesses = {"copy": _propose_files(top), **toolchains.propose_commands(top)._asdict()}
         proposed = current._replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
+        patterns = (
+            ignored_files.list_copy_patterns(top) if proposed.copy == current.copy else shlex.split(proposed.copy)
+        )
+        notes.append(databases.describe_shared_database(top, ignored_files.list_files_to_copy(top, patterns)))
     return ProjectQuestion(
         top,
         current,
@@ -50,6 +55,7 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
         is_teardown_approved=approval.is_approved(common, settings.teardown),
         is_check_approved=approval.is_approved(common, settings.check),
         checks_turns=approval.checks_turns(common),
+        notes=tuple(filter(None, notes)),
     )
 
 
@@ -92,9 +98,8 @@ def save_answer(folder: str, answer: ProjectRecipe | None, *, check_turns: bool 
     return warnings
 
 
-def list_missing_settings(folder: str) -> list[MissingSetting]:
-    """Say what a project's worktrees lack, unless the user has answered its question. Raises SotError or OSError."""
-    question = read_question(folder, only_if_due=True)
+def list_missing_settings(question: ProjectQuestion) -> list[MissingSetting]:
+    """Say what a project's worktrees lack."""
     problems = {
         "copy": f"its worktrees lack the ignored {question.proposed.copy}",
         "setup": "no set-up installs the dependencies in its worktrees",

@@ -100,6 +100,7 @@ def _propose_uv(folder: ProjectFolder) -> ProposedCommands:
     options = [f"--extra {name}" for name in folder.test_extras]
     options += [f"--group {name}" for name in folder.list_test_groups("dependency-groups") if name != "dev"]
     options += ["--all-packages"] * bool(folder.read_table("pyproject.toml", "tool", "uv", "workspace"))
+    options += ["--locked"] * ("uv.lock" in folder.files)
     tests = _choose_python_tests(folder)
     runner = "uv run --with pytest" if "pytest" in tests and '"pytest"' not in folder.read("uv.lock") else "uv run"
     return ProposedCommands(" ".join(("uv sync", *options)), tests and f"{runner} python {tests}")

@@ -1,0 +1,24 @@
+"""Reads what common test runners print. No I/O, and all text is untrusted."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+SUMMARY_CHARS = 300
+_FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
+_WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error) "
+
+
+def pick_failure_line(output: Sequence[str]) -> str:
+    """Return the line of a failed command's output that most likely says what failed, or ""."""
+    lines = [line for line in output if not re.match(_WRAPPER_LINE, line)] or output
+    matches = (line for pattern in _FAILURE_LINES for line in lines if re.search(pattern, line))
+    line = next(matches, lines[-1] if lines else "").strip()[:4000]
+    # The scratch worktree's long path would push a file's name off the line.
+    return sanitize_line(re.sub(r"(?<![^\s(])/[^\s(]*/(?=[^\s/]+/[^\s/])", "…/", line), SUMMARY_CHARS)
