@@ -79,7 +79,7 @@ async def test_dialog_when_the_agent_commits_during_a_failing_check_then_it_poin
         await opened.pilot.press("M")
         await sees(opened, "Yes, merge (y)")
         await opened.pilot.press("y")
-        await sees(opened, "2 commits", "The check failed (exit 1). The plan has changed since", "L shows why it")
+        await sees(opened, "3 commits", "The check failed (exit 1). The plan has changed since", "L shows why it")
         await opened.pilot.press("escape", "L")
         await sees(opened, "Merge queue", " 50 ")
         await opened.pilot.press("q")
