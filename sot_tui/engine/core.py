@@ -17,7 +17,6 @@ from sot_tui.base.config import SettingsFile
 from sot_tui.comm import registry_lock
 from sot_tui.engine import event_log
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.event_log import EventLogBuffer
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
 from sot_tui.engine.fleet_events import (
     FleetEvent,
@@ -68,7 +67,7 @@ class EngineCore:
         self.home, self.environ, self.options = home, environ, options or EngineOptions()
         self.fleet = initial_fleet
         """The newest fleet; `update_fleet` and `apply_event` replace it."""
-        self.event_buffer, self.log_pending = EventLogBuffer(), asyncio.Event()
+        self.event_buffer, self.log_pending = event_log.EventLogBuffer(), asyncio.Event()
         self.home_ready = asyncio.Event()
         """Set once the comm home may be read."""
         self.rescan_requested = asyncio.Event()

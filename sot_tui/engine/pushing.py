@@ -26,7 +26,7 @@ from sot_tui.engine.rows import launch
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import MailCountStatus
+from sot_tui.fleet.values import Fleet, MailCountStatus
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
     decision_log,
@@ -48,9 +48,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
-    from sot_tui.notify.engine_pushes import PushQueueState, ScannedInboxLine
-    from sot_tui.notify.server import NotifySocket
 
 DRAIN_SECS = 6.0
 """How long shutdown waits for accepted pushes.
@@ -120,7 +117,7 @@ class PushService:
             SingleThreadExecutor("push"),
             SingleThreadExecutor("notify-disk"),
         )
-        self._record: PushQueueState | None = None
+        self._record: engine_pushes.PushQueueState | None = None
         self._seen: object = None
         self._check_pushes = CheckPushes(self.host, self._started)
         self._release_at = 0.0
@@ -167,7 +164,7 @@ class PushService:
         raise UnreadableError(error or f"the socket {self._path} was taken away")
 
     async def _wait_for_hook_server_exit(
-        self, work: asyncio.Future[str], listening: NotifySocket, mark_healthy: Callable[[], None]
+        self, work: asyncio.Future[str], listening: server.NotifySocket, mark_healthy: Callable[[], None]
     ) -> str:
         """Wait until the hook server stops or its socket file is gone. Return the server's error, if any."""
         while not work.done():
@@ -177,7 +174,7 @@ class PushService:
             await asyncio.wait({work}, timeout=SOCKET_CHECK_SECS)
         return work.result()
 
-    async def _bind_hook_socket(self, mark_healthy: Callable[[], None]) -> NotifySocket:
+    async def _bind_hook_socket(self, mark_healthy: Callable[[], None]) -> server.NotifySocket:
         """Bind the socket for hooks' push requests. If another daemon has it, log that once and wait."""
         while True:
             # Pass no environment: a socket inherited from the service manager is for the control socket.
@@ -369,8 +366,8 @@ class PushService:
         return False
 
     def _find_new_inbox_lines(
-        self, record: PushQueueState, handle: str, total: int
-    ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineFingerprint]]:
+        self, record: engine_pushes.PushQueueState, handle: str, total: int
+    ) -> tuple[list[engine_pushes.ScannedInboxLine], list[engine_pushes.InboxLineFingerprint]]:
         """Return (inbox lines not yet checked for push notifications, fingerprints of all lines read).
 
         The fingerprints let the next call tell which lines are new. `total` is the inbox's line count, not counting a
@@ -385,7 +382,7 @@ class PushService:
             lines = new = self._read_inbox_lines(handle, total, total)
         return new, [line.at for line in lines]
 
-    def _read_inbox_lines(self, handle: str, total: int, newest: int) -> list[ScannedInboxLine]:
+    def _read_inbox_lines(self, handle: str, total: int, newest: int) -> list[engine_pushes.ScannedInboxLine]:
         newest = min(newest, MAX_INBOX_LINES)
         if not total or newest <= 0:
             return []
@@ -434,7 +431,7 @@ class PushService:
 
     # -- the push record -----------------------------------------------------------------------------------------------
 
-    def _require_push_queue_state(self) -> PushQueueState:
+    def _require_push_queue_state(self) -> engine_pushes.PushQueueState:
         if self._record is None:
             raise UnreadableError("the book of pushes is not read yet")
         return self._record
@@ -442,7 +439,7 @@ class PushService:
     def _open_push_queue_file(self) -> JsonFile:
         return JsonFile(self._home.disk, f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}", RECORD_BYTES)
 
-    def _save_push_queue_state(self, record: PushQueueState) -> None:
+    def _save_push_queue_state(self, record: engine_pushes.PushQueueState) -> None:
         """Save the list of queued and sent push notifications to disk, and then update the copy in memory.
 
         The file has one entry per mail folder. The entries of other mail folders are kept.

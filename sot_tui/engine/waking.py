@@ -44,18 +44,15 @@ from sot_tui.wake.policy import (
     ScheduledWakeAction,
     TerminalObservation,
 )
-from sot_tui.wake.prompt import WAKE_LINE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.inbox import UnreadCount
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.rows.terminal_values import TerminalSnapshot
-    from sot_tui.wake.policy import ScreenStillnessTracker
 
 TICK_SECS = 2.0
 """How often every row is checked (WAK-01)."""
@@ -114,7 +111,7 @@ class WakeService:
         self._blocking, self._log, self._on_reasons = blocking, log, on_reasons
         self._last_wakes: dict[str, LastWakeRecord] = {}
         self._spans: dict[str, list[AnnouncedInboxRange]] = {}
-        self._idle_periods: dict[str, ScreenStillnessTracker] = {}
+        self._idle_periods: dict[str, policy.ScreenStillnessTracker] = {}
         self._first_check_deadlines: dict[str, float] = {}
         """For each run, the deadline until which this daemon's first check is still pending."""
         self._vim: set[str] = set()
@@ -257,7 +254,7 @@ class WakeService:
             self._first_check_deadlines[row.run] = self._monotonic_now()
         self._set_reason_for_not_waking(handle, reason if counted.unread else "")
 
-    def _find_session_to_notify_of_mail(self, handle: str, counted: UnreadCount) -> str:
+    def _find_session_to_notify_of_mail(self, handle: str, counted: inbox.UnreadCount) -> str:
         """Return the session id of an agent that has new mail and can be notified without typing.
 
         Returns "" if it has no mail that is new since it was last woken, or can only be woken through its terminal.
@@ -280,7 +277,7 @@ class WakeService:
             )
         return "" if row.phase is TerminalPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
-    async def _attempt_wake(self, row: Row, handle: str, counted: UnreadCount, goal: WakeAttemptMode) -> str:
+    async def _attempt_wake(self, row: Row, handle: str, counted: inbox.UnreadCount, goal: WakeAttemptMode) -> str:
         """Try once to wake an agent: watch its screen, type the wake-up line, check it, and press Enter.
 
         Returns why the attempt stopped early, or "" if everything was sent.
@@ -307,7 +304,7 @@ class WakeService:
                     return self._finish_wake_attempt(handle, typist, reason)
 
     async def _type_wake_up_prompt(
-        self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
+        self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
     ) -> AnnouncedInboxRange | None:
         """Type the wake-up line into an agent's terminal, if its mail is still unread.
 
@@ -328,7 +325,7 @@ class WakeService:
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
         previous = self._last_wakes.get(handle)
         self._last_wakes[handle] = LastWakeRecord(span.last, self._monotonic_now(), enter_pending=True)
-        error = await self._rows.screens.type_if_screen_unchanged(row.id, WAKE_LINE.encode(), snapshot)
+        error = await self._rows.screens.type_if_screen_unchanged(row.id, prompt.WAKE_LINE.encode(), snapshot)
         if error:
             typist.roll_back_unperformed_step()
             if session:
@@ -342,7 +339,7 @@ class WakeService:
         return span
 
     async def _press_enter(
-        self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: UnreadCount
+        self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
     ) -> None:
         error = await self._rows.screens.type_if_screen_unchanged(row.id, b"\r", snapshot)
         if error:

@@ -21,9 +21,8 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.base import json_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored
-from sot_tui.engine.client import EditorTempFile, MessageBody, MessageKind, SavedDraft, SavedDraftList
+from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.fleet import former_names, unopened_mail
 from sot_tui.fleet.unopened_mail import UnopenedMessage
 
@@ -31,7 +30,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.engine.core import EngineCore
 
 MARKS_LIMIT = 20_000
@@ -244,7 +242,7 @@ class WindowStateStore:
     def delete_draft(self, slot: str) -> str:
         """Delete the draft that is stored under a key. Return an error message, or "" on success."""
         try:
-            JsonFile(self._disk, self._draft_path(slot)).raise_if_newer_format()
+            json_file.JsonFile(self._disk, self._draft_path(slot)).raise_if_newer_format()
             self._disk.unlink(self._draft_path(slot))
         except FileNotFoundError:
             return ""
@@ -255,7 +253,7 @@ class WindowStateStore:
     def _read_draft(self, path: str) -> SavedDraft | str:
         """Read a saved draft from its file. Return the draft, or an error message."""
         try:
-            return JsonFile(self._disk, path, _FILE_BYTES).read(_parse_draft)
+            return json_file.JsonFile(self._disk, path, _FILE_BYTES).read(_parse_draft)
         except json_file.NewerFormatError as error:
             return f"{path} is left alone: {error.strerror}"
         except OSError:
@@ -263,7 +261,7 @@ class WindowStateStore:
 
     def _write_draft(self, draft: SavedDraft) -> None:
         path = self._draft_path(draft.slot)
-        JsonFile(self._disk, path).raise_if_newer_format()
+        json_file.JsonFile(self._disk, path).raise_if_newer_format()
         self._replace_file(path, json.dumps(json_file.add_format_version(asdict(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:

@@ -14,11 +14,10 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_backends import procfs
 from sot_tui.base.process_backends.lock_table import KernelLockEntry, parse_proc_locks
 from sot_tui.base.process_proof import UNREADABLE_FIELD
-from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, find_mount_for_path_cached
+from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, Mount, find_mount_for_path_cached
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.mounts import Mount
 
 PROC_LOCKS = procfs.LOCKS
 FIRST_PID_NAMESPACE = "4026531836"

@@ -16,17 +16,15 @@ from sot_tui.keys.contexts import KeyContext
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.keys.table import UserAction
-
 
 @cache
-def get_default_keys(action: UserAction) -> tuple[str, ...]:
+def get_default_keys(action: table.UserAction) -> tuple[str, ...]:
     """Return the keys that an action has by default, with names like `ctrl+p`."""
     return tuple(map(names.parse_key, action.keys))
 
 
 @cache
-def list_active_actions(context: KeyContext) -> tuple[UserAction, ...]:
+def list_active_actions(context: KeyContext) -> tuple[table.UserAction, ...]:
     """Return all actions whose keys work on a screen or dialog (`KeyContext`).
 
     If two actions have the same key, the one listed first wins.
@@ -55,7 +53,7 @@ class Keymap:
                 if any(key in keys for keys in bound for key in get_default_keys(action)):
                     self.changes.setdefault((action.where, action.name), ())
 
-    def get_keys(self, action: UserAction) -> tuple[str, ...]:
+    def get_keys(self, action: table.UserAction) -> tuple[str, ...]:
         """Return the keys bound to an action, with names like `ctrl+p`. Empty if the user has unbound it."""
         return self.changes.get((action.where, action.name), get_default_keys(action))
 

@@ -18,7 +18,6 @@ from textual.worker import Worker, WorkerState, get_current_worker
 
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 from sot_tui.screens import actions, show
-from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.internals.widgets import PatchedScreen, clear_style_cache
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
 from sot_tui.screens.widgets.lines import LineList
@@ -59,7 +58,7 @@ _HEIGHTS: list[tuple[int, str]] | None = [(0, LOW), (HIGH_FROM, HIGH)]
 class BaseScreen(PatchedScreen[T]):
     """Base class of every dashboard screen. It binds keys from the action table and adds the top bar."""
 
-    WHERE: ClassVar[KeyContext]
+    WHERE: ClassVar[actions.KeyContext]
     HORIZONTAL_BREAKPOINTS = _LAYOUTS
     VERTICAL_BREAKPOINTS = _HEIGHTS
 
@@ -124,7 +123,7 @@ class BaseScreen(PatchedScreen[T]):
     # -- actions -----------------------------------------------------------------------------------------------------
 
     @property
-    def active_context(self) -> KeyContext:
+    def active_context(self) -> actions.KeyContext:
         """The group of key bindings that is active now."""
         return self.WHERE
 
@@ -222,9 +221,9 @@ class BaseScreen(PatchedScreen[T]):
     OFFERS: ClassVar[bool] = False
     """Whether the key line shows only the actions that are possible now. A dialog's key line is fixed."""
 
-    def get_text_field_key_context(self) -> KeyContext | None:
+    def get_text_field_key_context(self) -> actions.KeyContext | None:
         """Return the group of key bindings for the focused text field, or None if no field has focus."""
-        return KeyContext.FILTER if self.focused is not None and self.focused.id == FILTER_INPUT_ID else None
+        return actions.KeyContext.FILTER if self.focused is not None and self.focused.id == FILTER_INPUT_ID else None
 
     def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show an action's key hint. By default, only actions that are possible now get one."""

@@ -17,7 +17,6 @@ import warnings
 from contextlib import suppress
 
 from sot_tui.base import config as settings, crash_log
-from sot_tui.base.config import Config, SettingSource
 from sot_tui.base.text import is_utf8_locale, sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
@@ -82,7 +81,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     for number in _SIGNALS:
         # Nothing needs restoring before this point. A signal before the app starts keeps it from starting.
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
-    if config.sources["theme"] is SettingSource.DEFAULT and not chosen_theme:
+    if config.sources["theme"] is settings.SettingSource.DEFAULT and not chosen_theme:
         app.adapt_theme_to_terminal()
     machines = app.connections = MachineConnections(
         app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly
@@ -159,11 +158,11 @@ async def _paint_agent_list_before_engine_loads(app: SotApp, connection: EngineC
                     await painted.wait()
 
 
-def _make_ascii_filter(config: Config) -> AsciiFilter | None:
+def _make_ascii_filter(config: settings.Config) -> AsciiFilter | None:
     """Return the ASCII-only filter if it is configured or the locale is not UTF-8, else None."""
     utf8 = is_utf8_locale(os.environ)
     requested = config.get_bool("ascii")
-    if requested or (not utf8 and config.sources["ascii"] is SettingSource.DEFAULT):
+    if requested or (not utf8 and config.sources["ascii"] is settings.SettingSource.DEFAULT):
         return AsciiFilter(all_characters=not utf8)
     return None
 

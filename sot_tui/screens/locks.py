@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.comm.lock_inspection import ReclaimMarker
-    from sot_tui.fleet.proc_locks import InboxLockHolders, ProcessUsingInboxLock
     from sot_tui.screens.window_state import WindowState
 
 _REGISTRY, _MARKER, _INBOX = "registry", "marker", "inbox"
@@ -256,7 +255,7 @@ def _build_lock_marker_file_entry(marker: ReclaimMarker) -> LockListEntry:
     return LockListEntry("└", "dim", "clearing marker", f"made by {by}", "", "", detail)
 
 
-def _build_inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEntry:
+def _build_inbox_lock_entry(hold: proc_locks.InboxLockHolders, seen_s: float) -> LockListEntry:
     holders = ", ".join(map(_format_process_for_list, hold.holders)) or "not shown"
     waits = ", ".join(map(_format_process_for_list, hold.waiters))
     detail = (
@@ -269,11 +268,11 @@ def _build_inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEn
     return LockListEntry("◐", "working", f"inbox of {hold.handle}", holders, f"≥{format_age(seen_s)}", waits, detail)
 
 
-def _format_process_for_list(process: ProcessUsingInboxLock) -> str:
+def _format_process_for_list(process: proc_locks.ProcessUsingInboxLock) -> str:
     return f"{proc_locks.describe_process(process)} {'(writing)' if process.writes else '(reading)'}"
 
 
-def _format_process_for_details_pane(process: ProcessUsingInboxLock) -> str:
+def _format_process_for_details_pane(process: proc_locks.ProcessUsingInboxLock) -> str:
     start = f" start {process.start}" if process.start else ""
     return f"{proc_locks.describe_process(process)}{start}, as a {'writer' if process.writes else 'reader'}"
 

@@ -13,7 +13,6 @@ from sot_tui.agents import report
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import overview
-from sot_tui.fleet.overview import AgentListSection, AgentListSnapshot
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_escape_for_tmux_passthrough
@@ -61,7 +60,7 @@ def build_terminal_tab_title_and_status(window_state: WindowState) -> TabTitleAn
     )
 
 
-def choose_status_for_terminal_tab(agents: AgentListSnapshot, *, sees_all_agents: bool) -> TabStatusReport:
+def choose_status_for_terminal_tab(agents: overview.AgentListSnapshot, *, sees_all_agents: bool) -> TabStatusReport:
     """Return the status to show on the terminal's tab, which is that of the most urgent agent.
 
     `idle` is reported only if `sees_all_agents` is set. While an agent needs the user, the message leaves out ages and
@@ -75,7 +74,7 @@ def choose_status_for_terminal_tab(agents: AgentListSnapshot, *, sees_all_agents
         failed = first.why in overview.STOPPED_REASONS
         state = report.BLOCKED if first.why is AttentionReason.BLOCKED else report.ERROR if failed else report.DONE
         return TabStatusReport(state, sanitize_line(message, MAX_NOTIFICATION_CHARS))
-    if working := sum(entry.sort_key[0] is AgentListSection.WORKING for entry in agents.entries.values()):
+    if working := sum(entry.sort_key[0] is overview.AgentListSection.WORKING for entry in agents.entries.values()):
         return TabStatusReport(report.WORKING, f"{working} working")
     return TabStatusReport(report.IDLE, overview.format_waiting_agent_count(0)) if sees_all_agents else NO_STATUS
 

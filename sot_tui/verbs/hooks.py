@@ -21,7 +21,6 @@ from sot_tui.base.program import (
 )
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
-from sot_tui.hooks.settings import SettingsFileRewritten
 from sot_tui.hooks.skills import SkillFileState
 from sot_tui.notify import settings
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error, write_stdout
@@ -145,7 +144,7 @@ def _install_hooks(
         hook_settings.read_settings(home, path).settings, agent, notify=notify
     )
     count = len(entries)
-    if isinstance(outcome, SettingsFileRewritten):
+    if isinstance(outcome, hook_settings.SettingsFileRewritten):
         print_result(
             f"{target.agent_and_account_title}: {_format_hook_count(count)} installed in "
             f"{path}{_format_backup_note(outcome)}"
@@ -210,7 +209,7 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
         return hook_entries.with_hooks_removed(before, only_notify=notify) if notify or not usage else before
 
     done = hook_settings.edit_settings(home, path, remove_hooks_from_settings, create=False)
-    if isinstance(done, SettingsFileRewritten):
+    if isinstance(done, hook_settings.SettingsFileRewritten):
         print_result(
             f"{target.agent_and_account_title}: removed sot-tui's {what} from {path}{_format_backup_note(done)}"
         )
@@ -327,7 +326,7 @@ def _format_hook_subcommand(entry: HookSpec) -> str:
     return entry.words if entry.verb == HOOK else f"{entry.verb} {entry.words}"
 
 
-def _format_backup_note(outcome: SettingsFileRewritten) -> str:
+def _format_backup_note(outcome: hook_settings.SettingsFileRewritten) -> str:
     return f" (backup: {outcome.backup})" if outcome.backup else ""
 
 

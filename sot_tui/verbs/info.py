@@ -11,7 +11,6 @@ import sys
 
 from sot_tui.base import about, config, options, paths
 from sot_tui.base.clock import format_age, read_env_seconds
-from sot_tui.base.config import Config, SettingSource
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
@@ -65,7 +64,7 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _gather_info(home: CommHome, settings: Config) -> dict[str, Any]:
+def _gather_info(home: CommHome, settings: config.Config) -> dict[str, Any]:
     host, error = probes.read_host_name(home)
     return {
         "versions": _gather_versions(),
@@ -95,7 +94,7 @@ def _gather_versions() -> dict[str, Any]:
     return versions
 
 
-def _list_state_and_config_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
+def _list_state_and_config_paths(home: CommHome, settings: config.Config) -> list[dict[str, Any]]:
     named = {
         "comm home": home.path,
         "registry": home.registry_path,
@@ -122,7 +121,7 @@ def _list_state_and_config_paths(home: CommHome, settings: Config) -> list[dict[
 
 def _describe_env_variable(variable: probes.DurationEnvVariable) -> dict[str, Any]:
     error = probes.find_env_variable_error(variable)
-    source = SettingSource.ENVIRONMENT if os.environ.get(variable.name) else SettingSource.DEFAULT
+    source = config.SettingSource.ENVIRONMENT if os.environ.get(variable.name) else config.SettingSource.DEFAULT
     return {
         "name": variable.name,
         "value": None if error else read_env_seconds(os.environ, variable.name, variable.default),
@@ -178,7 +177,7 @@ def _gather_script_status(home: CommHome) -> dict[str, Any]:
     }
 
 
-def _gather_notifier_status(home: CommHome, settings: Config) -> dict[str, Any]:
+def _gather_notifier_status(home: CommHome, settings: config.Config) -> dict[str, Any]:
     from sot_tui.notify.notifier_status import read_notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
 
     status = read_notifier_status(home, os.environ, settings)

@@ -17,7 +17,6 @@ from sot_tui.notify import event as events, hook, settings
 from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
-    from sot_tui.notify.settings import PushTarget
     from sot_tui.notify.socket_lines import NotifyRequestFrame
 
 USAGE = """\
@@ -109,7 +108,7 @@ def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
 
 
 def _parse_input_and_send_push(
-    home: CommHome, options: NotifyOptions, target: PushTarget | None, data: bytes | None
+    home: CommHome, options: NotifyOptions, target: settings.PushTarget | None, data: bytes | None
 ) -> None:
     from sot_tui.notify.socket_lines import NotifyRequestFrame  # noqa: PLC0415  (not needed when pushes are not configured)
 
@@ -176,7 +175,7 @@ def _detect_and_log_background_work(
 
 
 def _send_push_without_daemon(
-    home: CommHome, options: NotifyOptions, target: PushTarget | None, frame: NotifyRequestFrame
+    home: CommHome, options: NotifyOptions, target: settings.PushTarget | None, frame: NotifyRequestFrame
 ) -> None:
     """Send the push notification from this process, without a model-written summary or session labels."""
     # Imported only when the daemon did not take the event.

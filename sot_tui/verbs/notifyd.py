@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from sot_tui.notify.decide import PushNotification
     from sot_tui.notify.decision_log import PushSendResult
     from sot_tui.notify.quiet import HeldPushQueue
-    from sot_tui.notify.settings import PushTarget
 
 USAGE = """\
 Examples:
@@ -51,7 +50,7 @@ def main(argv: list[str]) -> int:
     return _run_push_server(home, options.state_base or settings.notify_state_dir(os.environ), target)
 
 
-def _will_daemon_notify_about_dialog(home: CommHome, target: PushTarget | None, session: str) -> bool:
+def _will_daemon_notify_about_dialog(home: CommHome, target: settings.PushTarget | None, session: str) -> bool:
     """Return whether the engine sends its own phone notification about this session's open dialog.
 
     That is true only if it goes to the same ntfy topic as `target`. The engine's notification has answer buttons.
@@ -66,7 +65,7 @@ def _will_daemon_notify_about_dialog(home: CommHome, target: PushTarget | None, 
         return False
 
 
-def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> int:
+def _run_push_server(home: CommHome, base: str, target: settings.PushTarget | None) -> int:
     import signal  # noqa: PLC0415  (only needed once the server runs)
     from threading import Event as Flag, Thread  # noqa: PLC0415
 

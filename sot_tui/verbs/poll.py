@@ -14,7 +14,6 @@ from sot_tui.base.errors import ExitCode, UnreadableError
 from sot_tui.base.text import format_message_for_stdout
 from sot_tui.comm import frames, inbox, poll_pages, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import operators
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
@@ -50,7 +49,7 @@ def main(argv: list[str]) -> int:
             "comm-poll: this session is not joined, so it has no inbox; nothing was read. Join first: sot-tui join"
         )
         return ExitCode.FAILED
-    if isinstance(caller.registry_snapshot, RegistryReadFailed):
+    if isinstance(caller.registry_snapshot, registry.RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was read")
     batch = inbox.read_unread_batch(home, caller.name)
     if isinstance(batch, inbox.InboxBusy):

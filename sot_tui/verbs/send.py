@@ -9,7 +9,6 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
@@ -76,7 +75,7 @@ def parse_recipient(operands: list[str]) -> str:
     snapshot = registry.read_registry(get_current_comm_home())
     return (
         f"@{first}"
-        if isinstance(snapshot, Registry)
+        if isinstance(snapshot, registry.Registry)
         and user_input.parse_handle(first, snapshot.entries_by_handle) in snapshot.entries_by_handle
         else ""
     )
@@ -87,7 +86,7 @@ def send_message(target: str, body: str) -> int:
     home = get_current_comm_home()
     caller = identify_caller(home)
     error = caller.refusal or identity.explain_why_cannot_send(caller)
-    if error or isinstance(caller.registry_snapshot, RegistryReadFailed):
+    if error or isinstance(caller.registry_snapshot, registry.RegistryReadFailed):
         return report_failure(f"FAILED -> {target}: {error}")
     if not body:
         return report_failure(f"FAILED -> {target}: the message is empty")
@@ -115,7 +114,7 @@ def _send_direct_message(home: CommHome, caller: SessionIdentity, target: str, b
     return sent
 
 
-def _broadcast_message(home: CommHome, caller: SessionIdentity, snapshot: Registry, body: str) -> bool:
+def _broadcast_message(home: CommHome, caller: SessionIdentity, snapshot: registry.Registry, body: str) -> bool:
     others = sorted(handle for handle in snapshot.entries_by_handle if handle != caller.name)
     filed = sum(_deliver_to_handle(home, caller, handle, body, broadcast=True) for handle in others)
     all_sent = filed == len(others)

@@ -12,7 +12,6 @@ from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.program import require_permanent_install
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.setup import services
-from sot_tui.setup.services import ServiceFile, ServiceFileState, ServiceManager
 from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
 from sot_tui.wire import daemon_lock
 
@@ -67,7 +66,7 @@ def main(argv: list[str]) -> int:
         return report_failure(f"sot-tui service: {error.message}")
 
 
-def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) -> ExitCode:
+def _install_service(home: CommHome, service_file: services.ServiceFile, *, force: bool) -> ExitCode:
     require_permanent_install(os.environ)
     written = services.install_service_file(home, service_file, force=force)
     print_result(f"wrote {service_file.path}" if written else f"{service_file.path} is up to date")
@@ -75,7 +74,7 @@ def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) 
     if secrets:
         print_result(f"  {services.describe_omitted_secrets(secrets)}, and install again")
     print_result(f"  next: {services.format_start_command(service_file)}")
-    if service_file.manager is ServiceManager.SYSTEMD and services.is_linger_enabled(home.disk) is False:
+    if service_file.manager is services.ServiceManager.SYSTEMD and services.is_linger_enabled(home.disk) is False:
         print_result(
             "  linger is off, so the background service and its agents end "
             "at your last logout; next: loginctl enable-linger"
@@ -83,7 +82,7 @@ def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) 
     return ExitCode.OK
 
 
-def _uninstall_service(home: CommHome, service_file: ServiceFile) -> ExitCode:
+def _uninstall_service(home: CommHome, service_file: services.ServiceFile) -> ExitCode:
     if services.uninstall_service_file(home, service_file):
         print_result(f"removed {service_file.path}")
         print_result(f"  next: {services.format_unload_command(service_file)}")
@@ -92,10 +91,10 @@ def _uninstall_service(home: CommHome, service_file: ServiceFile) -> ExitCode:
     return ExitCode.OK
 
 
-def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
+def _print_status(home: CommHome, service_file: services.ServiceFile) -> ExitCode:
     status = services.inspect_service_file(home.disk, service_file)
     print_result(f"{service_file.path}: {status.state.value}{', enabled' if status.enabled else ''}")
-    if status.state is not ServiceFileState.MISSING:
+    if status.state is not services.ServiceFileState.MISSING:
         print_result(
             "  its background service "
             f"{services.read_service_notification_state(home.disk, service_file, status.text).value}"
@@ -108,4 +107,4 @@ def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
         print_result(f"  running now: {holder.process_kind or 'process'}, pid {holder.pid}")
     else:
         print_result("  the background service is not running; the dashboard or `sotd run` starts it")
-    return ExitCode.OK if status.state is ServiceFileState.INSTALLED else ExitCode.FAILED
+    return ExitCode.OK if status.state is services.ServiceFileState.INSTALLED else ExitCode.FAILED

@@ -13,19 +13,14 @@ import os
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import facts, names
 from sot_tui.comm.facts import EVENTS, ROW_EVENTS, StatusSubcommand
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import ancestry, entry_updates, identity, scratch, turns
-from sot_tui.session.entry_updates import EntryUpdateDiscarded, StatusUpdate
 from sot_tui.verbs.shared.caller import print_identity_notes
 from sot_tui.verbs.shared.console import print_stderr, report_failure
-
-if TYPE_CHECKING:
-    from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -101,7 +96,7 @@ def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | N
     return _write_status_to_registry(home, caller.name, caller.row, verb, text)
 
 
-def _record_turn_start_or_end(home: CommHome, caller: SessionIdentity, verb: StatusSubcommand) -> None:
+def _record_turn_start_or_end(home: CommHome, caller: identity.SessionIdentity, verb: StatusSubcommand) -> None:
     """Record a turn's start or end, even if the session is not registered yet, since it may register mid-turn."""
     if verb is StatusSubcommand.PROMPT:
         by_user = os.environ.get("COMM_STATUS_ORIGIN", "") == facts.USER
@@ -140,13 +135,13 @@ def _write_status_to_registry(
     """
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
     result = entry_updates.apply_status_updates(
-        home, handle, row, [StatusUpdate(verb, text, origin)], RegistryLockTimeout.RULED
+        home, handle, row, [entry_updates.StatusUpdate(verb, text, origin)], RegistryLockTimeout.RULED
     )
     if isinstance(result, RegistryWriteFailed):
         return report_failure(result.message)
     return (
         _report_discarded_status_update(verb, result.reason)
-        if isinstance(result, EntryUpdateDiscarded)
+        if isinstance(result, entry_updates.EntryUpdateDiscarded)
         else ExitCode.OK
     )
 

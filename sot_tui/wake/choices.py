@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.doors.effects import DENY, classify_dialog_option_effect
 from sot_tui.wake import dialog
-from sot_tui.wake.dialog import OPTION, DialogLines
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
@@ -124,21 +123,21 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     )
 
 
-def _find_unframed_menu(texts: Sequence[str], columns: int) -> DialogLines | None:
+def _find_unframed_menu(texts: Sequence[str], columns: int) -> dialog.DialogLines | None:
     """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
     lines = dialog.strip_trailing_blank_lines(texts)
-    options = [(row, match) for row, line in enumerate(lines) if (match := OPTION.match(line))]
+    options = [(row, match) for row, line in enumerate(lines) if (match := dialog.OPTION.match(line))]
     first = max((row for row, match in options if match["number"] == "1"), default=len(lines))
     if dialog.has_input_box(lines, columns) or not any(match["mark"] == "❯" for row, match in options if row >= first):
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
-    return DialogLines(
+    return dialog.DialogLines(
         tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1
     )
 
 
 def _parse_numbered_options(lines: Sequence[str]) -> ParsedDialog | None:
-    options = [match for line in lines if (match := OPTION.match(line))]
+    options = [match for line in lines if (match := dialog.OPTION.match(line))]
     if len(options) < 2 or [int(match["number"]) for match in options] != list(range(1, len(options) + 1)):
         return None
     focused = next((index for index, match in enumerate(options) if match["mark"]), 0)
@@ -155,7 +154,7 @@ def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialo
     """Parse an unnumbered menu: the selected line, and adjacent lines with the same indentation."""
     lines = lines[: lines.index("")] if "" in lines else lines
     mark = next(filter(None, map(_MARK.match, lines)), None)
-    if mark is None or OPTION.match(mark.string):
+    if mark is None or dialog.OPTION.match(mark.string):
         return None
     labels: list[str] = []
     focused = columns_left = 0

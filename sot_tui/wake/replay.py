@@ -14,7 +14,6 @@ from sot_tui.agents import catalog, input_boxes, terminal_status
 from sot_tui.agents.report import NO_REPORT
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
-from sot_tui.wake.policy import AgentStateForWakeDecision, ScreenStillnessTracker, TerminalObservation, WakeDecision
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 from sot_tui.wake.screen_lines import read_screen_lines
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
@@ -22,7 +21,6 @@ from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from sot_tui.wake.dialog import OpenDialog
 
 RecordedEvent = tuple[float, str, str]
 """A recorded event: seconds, kind, data."""
@@ -44,8 +42,8 @@ class ReplaySnapshot(NamedTuple):
     screen: ScreenSnapshot
     prompt: InputBoxState
     """The prompt's state, by the rules of the agent on the screen."""
-    waiting: OpenDialog | None
-    decision: WakeDecision
+    waiting: dialog.OpenDialog | None
+    decision: policy.WakeDecision
     """What the wake policy would do if there were unread mail."""
     verdict: evidence.DerivedAgentState
     """The state that the agent list would show for a row that has not joined."""
@@ -56,7 +54,7 @@ class RecordingPlayer:
 
     def __init__(self, columns: int, lines: int) -> None:
         self._terminal = TerminalEmulator(columns, lines)
-        self._stillness = ScreenStillnessTracker()
+        self._stillness = policy.ScreenStillnessTracker()
         self._last_key_at: float | None = None
         self._table = catalog.DEFAULT
         self._signs = terminal_status.NO_TERMINAL_STATUS
@@ -93,11 +91,11 @@ class RecordingPlayer:
         report = terminal_status.terminal_status_to_status_report(self._signs, _ANY_AGENT)
         waiting = dialog.detect_dialog(screen)
         user_idle_s = None if self._last_key_at is None else at - self._last_key_at
-        observation = TerminalObservation(
+        observation = policy.TerminalObservation(
             screen, synchronizing=self._terminal.is_in_synchronized_update(at), user_idle_s=user_idle_s, report=report
         )
         decision = policy.decide_wake(
-            observation, AgentStateForWakeDecision(self._table.key), at - self._stillness.since
+            observation, policy.AgentStateForWakeDecision(self._table.key), at - self._stillness.since
         )
         is_borderless = input_boxes.STYLES[self._table.key].shape == input_boxes.OPEN
         prompt_state = prompt.read_codex_input_box_state(screen) if is_borderless else decision.prompt

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence
 
     from sot_tui.engine.ops.request import RemoteTerminalChannel
-    from sot_tui.wire.client import DaemonFrame
 
 WRITE_SECS = 10.0
 """How long a peer may take to read one frame (docs/reference/socket.md)."""
@@ -89,7 +88,7 @@ class PeerConnection:
 
     # -- reading -------------------------------------------------------------------------------------------------------
 
-    async def read_frame(self, *, skip_banner: bool = False) -> DaemonFrame | None:
+    async def read_frame(self, *, skip_banner: bool = False) -> wire.DaemonFrame | None:
         """Return the next frame, or None at EOF. Raises ConnectionDropped for a line that is not a frame.
 
         With `skip_banner`, lines that are not frames are skipped, since a login may print text before the first frame.

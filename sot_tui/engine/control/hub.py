@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.control.connection import PeerConnection
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.wire.client import DaemonFrame
 
 OFFERS_LIMIT = 64
 """Maximum concurrent offers per link. Further offers wait for a slot until their own timeout."""
@@ -183,7 +182,7 @@ class MailHub:
             answer = LinkDeliveryTimedOut(link.host)
         return link.host, answer
 
-    def handle_response(self, connection: PeerConnection, frame: DaemonFrame) -> None:
+    def handle_response(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
         """Pass a machine's response to the delivery that awaits it.
 
         Late, mismatched and malformed responses are ignored.

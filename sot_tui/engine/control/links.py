@@ -22,14 +22,12 @@ from sot_tui.engine.ops import mail
 from sot_tui.engine.ops.request import InvalidRequestPayload
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.wire import client as wire, links, topology
-from sot_tui.wire.links import LinkStatus
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.wire.client import DaemonFrame
     from sot_tui.wire.endpoints import SshEndpoint
 
 GREETING_SECS = 30.0
@@ -74,12 +72,12 @@ class HubLink:
         self._filing: set[asyncio.Task[None]] = set()
         self._request_slots = asyncio.Semaphore(PENDING_LIMIT)
 
-    def status(self) -> LinkStatus:
+    def status(self) -> links.LinkStatus:
         if self._hub is None:
-            return LinkStatus()
+            return links.LinkStatus()
         now = self._home.clock.monotonic()
         retry_in = 0 if self._up else max(0, round(self._next_try - now))
-        return LinkStatus(self._hub.target, self._up, int(now - self._since), self._failure_reason, retry_in)
+        return links.LinkStatus(self._hub.target, self._up, int(now - self._since), self._failure_reason, retry_in)
 
     async def maintain_link(self, mark_healthy: Callable[[], None]) -> None:
         """Keep the link connected until cancelled. `mark_healthy` is called after each successful connection."""
@@ -212,21 +210,21 @@ class HubLink:
             return str(dropped)
         return ""
 
-    async def _start_request_task(self, connection: PeerConnection, frame: DaemonFrame) -> None:
+    async def _start_request_task(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
         """Start a task that handles a request. If too many are running, wait first, which pauses reading from ssh."""
         await self._request_slots.acquire()
         task = asyncio.create_task(self._respond_to_request(connection, frame), name="sot-link-offer")
         self._filing.add(task)
         task.add_done_callback(self._filing.discard)
 
-    async def _respond_to_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
+    async def _respond_to_request(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
         try:
             payload = await self._execute_hub_request(frame)
             await connection.send(wire.encode_frame(frame.number, "res", frame.op, payload))
         finally:
             self._request_slots.release()
 
-    async def _execute_hub_request(self, frame: DaemonFrame) -> Mapping[str, object]:
+    async def _execute_hub_request(self, frame: wire.DaemonFrame) -> Mapping[str, object]:
         if frame.op == "ping":
             return {"ok": True}
         if frame.op != "comm.file":
@@ -272,7 +270,7 @@ class _LinkPinger:
         """Start pinging. Called once the hub has accepted the handshake."""
         self._began.set()
 
-    def handle_response(self, frame: DaemonFrame) -> None:
+    def handle_response(self, frame: wire.DaemonFrame) -> None:
         """Record the response to the latest ping, and ignore any other frame."""
         if frame.op == "ping" and frame.number == self._sent:
             self._answered = self._sent

@@ -37,18 +37,15 @@ from sot_tui.engine.ops.table import build_op_table
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, endpoints, links
-from sot_tui.wire.links import LinkStatus
 from sot_tui.wire.machines.handshake import REMOTE_PROTOCOL
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.control.listener import ControlSocketListener
     from sot_tui.engine.mail.filer import OfferToLinks
     from sot_tui.engine.ops.request import ConnectedClient, RowOperations
     from sot_tui.engine.rows.row import Row
-    from sot_tui.wire.client import DaemonFrame
 
 HELLO_SECS = 10.0
 """How long a new connection has to send its hello (docs/reference/socket.md)."""
@@ -106,7 +103,7 @@ class ControlServer:
         offers: OfferToLinks | None = None,
         why_not_user: Callable[[CommHome, int], str] = ancestry.explain_why_process_is_not_user,
         on_window_count: Callable[[int], None] = lambda _count: None,
-        link: Callable[[], LinkStatus] = LinkStatus,
+        link: Callable[[], links.LinkStatus] = links.LinkStatus,
         own_window: str = "",
         show_notice: Callable[[str], None] = lambda _words: None,
     ) -> None:
@@ -142,7 +139,7 @@ class ControlServer:
         self._process_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._draining = False
         self._last_logged: dict[str, float] = {}
-        self._listener: ControlSocketListener | None = None
+        self._listener: listeners.ControlSocketListener | None = None
         self._accepting: asyncio.Task[None] | None = None
         self._group: asyncio.TaskGroup | None = None
         self._unsubscribe_rows: Callable[[], None] = lambda: None
@@ -369,7 +366,7 @@ class ControlServer:
             await asyncio.wait(connection.in_flight)
         await connection.flush()
 
-    def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: DaemonFrame) -> None:
+    def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: wire.DaemonFrame) -> None:
         """Answer a client's handshake, replay the events that it missed, and subscribe it to new ones."""
         connection.hello = hello
         self._admitted[connection] = None
@@ -381,7 +378,7 @@ class ControlServer:
         if hello.role is ClientRole.LINK:
             self._hub.add_link(connection)
 
-    def _build_hello_response(self, first: DaemonFrame, *, pending: bool) -> bytes:
+    def _build_hello_response(self, first: wire.DaemonFrame, *, pending: bool) -> bytes:
         """Return the response to a client's handshake.
 
         `pending` tells a reconnecting client that some of the events it missed are no longer available.
@@ -410,7 +407,7 @@ class ControlServer:
             return None
         return self._replay.list_events_after(hello.last_seen_revision)
 
-    async def _reject_unsupported_handoff_role(self, connection: PeerConnection, first: DaemonFrame) -> None:
+    async def _reject_unsupported_handoff_role(self, connection: PeerConnection, first: wire.DaemonFrame) -> None:
         """Complete the handshake of a client with the unsupported `handoff` role, then refuse its first request."""
         await connection.send(self._build_hello_response(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
@@ -442,7 +439,7 @@ class ControlServer:
 
     # -- requests ------------------------------------------------------------------------------------------------------
 
-    def _start_request_task(self, connection: PeerConnection, frame: DaemonFrame) -> None:
+    def _start_request_task(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
         if self._group is None or self._draining:
             connection.pending.release()
             return
@@ -451,7 +448,7 @@ class ControlServer:
             tasks.add(task)
             task.add_done_callback(tasks.discard)
 
-    async def _handle_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
+    async def _handle_request(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
         try:
             async with self._process_slots.setdefault(connection.pid, asyncio.Semaphore(REQUESTS_PER_PROCESS)):
                 reply = await self._run_request_handler(connection, frame)
@@ -465,7 +462,7 @@ class ControlServer:
         finally:
             connection.pending.release()
 
-    async def _run_request_handler(self, peer: ConnectedClient, frame: DaemonFrame) -> OpReply:
+    async def _run_request_handler(self, peer: ConnectedClient, frame: wire.DaemonFrame) -> OpReply:
         op = self._ops.get(frame.op)
         if op is None:
             return OpReply({"error": f"unknown op: {frame.op}"})
@@ -507,7 +504,7 @@ class ControlServer:
         if action in _WIRE_ACTIONS:
             self.broadcast_event("workspace.changed", row_ops.build_row_changed_event(action, row))
 
-    async def get_hub_link_status(self) -> LinkStatus:
+    async def get_hub_link_status(self) -> links.LinkStatus:
         """Return the status of this machine's connection to the mail relay (hub), and of those from other machines."""
         linked = self._hub.list_connected_host_names()
         shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)

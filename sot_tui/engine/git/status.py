@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.work.changes import GitSnapshot
 
 STAT_SECS = 2.0
 """How often to check the modification times of a few files in each `.git`."""
@@ -47,11 +46,11 @@ class GitStatusService:
         self._core = core
         self.watched = asyncio.Event()
         """Set while a dashboard is open."""
-        self.snapshots: dict[str, GitSnapshot] = {}
+        self.snapshots: dict[str, changes.GitSnapshot] = {}
         self.selected = ""
         """The folder that a dashboard has selected most recently."""
         self.pool = GrowingThreadPool("git", _THREADS)
-        self._listeners: list[Callable[[str, GitSnapshot], None]] = []
+        self._listeners: list[Callable[[str, changes.GitSnapshot], None]] = []
         self._folders: set[str] = set()
         self._pending_folders: dict[str, None] = {}
         self._unpublished: set[str] = set()
@@ -65,7 +64,7 @@ class GitStatusService:
     def close(self) -> None:
         self.pool.close()
 
-    def subscribe_to_snapshots(self, callback: Callable[[str, GitSnapshot], None]) -> Callable[[], None]:
+    def subscribe_to_snapshots(self, callback: Callable[[str, changes.GitSnapshot], None]) -> Callable[[], None]:
         """Call `callback(folder, snapshot)` whenever a folder's git status is read.
 
         Return a function that unsubscribes.
@@ -184,7 +183,7 @@ class GitStatusService:
         if folder in self._folders and self.watched.is_set():
             self.store_and_publish_git_status(folder, await self.pool.run(changes.read_git_snapshot, folder))
 
-    def store_and_publish_git_status(self, folder: str, snapshot: GitSnapshot) -> None:
+    def store_and_publish_git_status(self, folder: str, snapshot: changes.GitSnapshot) -> None:
         """Publish a folder's git state, unless a newer state is already known or no agent works in the folder."""
         previous = self.snapshots.get(folder)
         if folder not in self._folders or (previous and snapshot.at < previous.at <= self._core.home.clock.now()):
@@ -218,7 +217,7 @@ class GitStatusService:
 
     # -- predicting conflicts ------------------------------------------------------------------------------------------
 
-    def _request_conflict_forecast(self, snapshot: GitSnapshot) -> None:
+    def _request_conflict_forecast(self, snapshot: changes.GitSnapshot) -> None:
         if snapshot.work_tree.common:
             self._pending_repositories.add(snapshot.work_tree.common)
             self._forecast_needed.set()
@@ -248,7 +247,7 @@ class GitStatusService:
         self._publish_statuses(snapshots)
 
 
-def _list_folders_with_outdated_status(snapshots: dict[str, GitSnapshot]) -> list[str]:
+def _list_folders_with_outdated_status(snapshots: dict[str, changes.GitSnapshot]) -> list[str]:
     return [folder for folder, snapshot in snapshots.items() if snapshot.is_outdated()]
 
 

@@ -24,7 +24,6 @@ from sot_tui.base.errors import UsageError
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
 from sot_tui.wire import client as wire, endpoints, topology
 from sot_tui.wire.links import FORWARD_GRACE_SECS, NOT_HERE
-from sot_tui.wire.topology import NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -303,7 +302,7 @@ class InboxDeliverer:
                 f"a forwarded frame reached a daemon that is not its folder's hub ({self._host})"
             )
         endpoint = endpoints.read_route_to_hub(self._home, self._environ, self._host)
-        if isinstance(endpoint, NoRouteToMachine):
+        if isinstance(endpoint, topology.NoRouteToMachine):
             return _build_delivery_failure(
                 f"this box's hosts.toml cannot be read, so it names no hub: {endpoint.reason}"
             )

@@ -37,12 +37,9 @@ from sot_tui.wire.local_engine import NOT_JOINED
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
-    from sot_tui.comm.frames import ParsedInboxMessage
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import SendBroadcast
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.unopened_mail import UnopenedMessage
-    from sot_tui.session.identity import SessionIdentity
 
 BROADCAST_TARGET = "--broadcast"
 """The recipient shown in the FAILED line of a broadcast."""
@@ -60,7 +57,7 @@ class MailService:
         self.read_only = False
         """If set, no file may be created, not even a lock file."""
         self._fingerprints: dict[str, tuple[object, ...]] = {}
-        self._unopened: dict[str, tuple[UnopenedMessage, ...]] = {}
+        self._unopened: dict[str, tuple[unopened_mail.UnopenedMessage, ...]] = {}
         self._batches: dict[int, tuple[str, inbox.UnreadMessageBatch]] = {}
         # Start at a random number, so that a batch id from a window's previous engine cannot move a cursor here.
         self._last_batch = int.from_bytes(os.urandom(5))
@@ -141,7 +138,7 @@ class MailService:
         summary = f"Broadcast to {count} agent(s)."
         return BroadcastResult(not failed, summary, tuple(failed.values()), tuple(failed), reached)
 
-    def _verify_sender(self, target: str) -> SessionIdentity | str:
+    def _verify_sender(self, target: str) -> identity.SessionIdentity | str:
         """Return the user's verified identity for sending mail, or a `FAILED ...` line with the reason."""
         if self.user is None:
             return f"FAILED -> {target}: you are not joined; nothing was sent"
@@ -269,8 +266,8 @@ class MailService:
 
 
 def _find_stale_unopened_flags(
-    waits: Sequence[UnopenedMessage], messages: Sequence[InboxMessage], total: int
-) -> list[UnopenedMessage]:
+    waits: Sequence[unopened_mail.UnopenedMessage], messages: Sequence[InboxMessage], total: int
+) -> list[unopened_mail.UnopenedMessage]:
     """Return the saved records of unopened messages whose line in the inbox is now gone or different."""
     marks = {message.line: message.mark for message in messages}
     return [entry for entry in waits if entry.line > total or marks.get(entry.line, entry.mark) != entry.mark]
@@ -300,7 +297,7 @@ def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes,
     )
 
 
-def classify_message(frame: ParsedInboxMessage, inbox: str) -> MessageKind:
+def classify_message(frame: frames.ParsedInboxMessage, inbox: str) -> MessageKind:
     """Classify a message as a broadcast, as addressed to the inbox's owner, or as neither."""
     if frame.to == "":
         return MessageKind.BROADCAST

@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.command_types.merges import UndoMerge
     from sot_tui.engine.merges.store import MergeJob
-    from sot_tui.work.merge.plan import MergePlan
 
 MAX_ATTEMPTS = 3
 """How often a merge is built and checked if its target keeps moving during the check."""
@@ -60,7 +59,7 @@ class _MergeAttempt:
         self._shown, self._choices = job.request.shown, job.request.choices
         self.leftovers = ""
 
-    def _replan_without_unconfirmed_cleanup(self) -> MergePlan:
+    def _replan_without_unconfirmed_cleanup(self) -> plans.MergePlan:
         """Plan the merge again, against the current state of the target branch.
 
         The new plan stops an agent or removes the worktree only if the plan that the user confirmed did too.

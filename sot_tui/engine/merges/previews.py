@@ -22,7 +22,6 @@ from sot_tui.engine.command_types.merges import (
 from sot_tui.work import gh, git
 from sot_tui.work.checks.inputs import find_unapproved_command
 from sot_tui.work.merge import cleanup, messages, order, passed_trees, plan as plans, undo, wording
-from sot_tui.work.merge.wording import FactRole
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.review.store import ReviewStore
 
@@ -193,7 +192,7 @@ def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> Me
 def _build_merge_digest(plan: MergePlan, options: plans.MergeOptions) -> MergeDigest:
     facts = wording.list_plan_facts(plan, options)
 
-    def find(*roles: FactRole) -> tuple[int, ...]:
+    def find(*roles: wording.FactRole) -> tuple[int, ...]:
         return tuple(position for position, fact in enumerate(facts) if fact.role in roles)
 
     ended = plan.rows if wording.will_remove_worktree(plan, options) else ()
@@ -201,9 +200,9 @@ def _build_merge_digest(plan: MergePlan, options: plans.MergeOptions) -> MergeDi
         added=wording.describe_added_commits(plan, options),
         ends=", ".join(occupant.name for occupant in ended),
         is_in_place=plan.is_in_place,
-        routine=find(FactRole.ROUTINE, FactRole.NO_CONFLICTS),
-        commands=find(FactRole.COMMAND),
-        conflicts=find(FactRole.CONFLICTS, FactRole.NO_CONFLICTS),
+        routine=find(wording.FactRole.ROUTINE, wording.FactRole.NO_CONFLICTS),
+        commands=find(wording.FactRole.COMMAND),
+        conflicts=find(wording.FactRole.CONFLICTS, wording.FactRole.NO_CONFLICTS),
     )
 
 

@@ -14,7 +14,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from sot_tui.base import json_values
-from sot_tui.base.json_values import JsonDecodingError
 from sot_tui.fleet.values import Fleet
 
 HEARTBEAT_SECS, LOCAL_HEARTBEAT_SECS = 4.0, 2.0
@@ -50,7 +49,7 @@ def _encode_changed_fields(before: Any, after: Any) -> dict[str, Any]:
 
 def _apply_record_patch(before: Any, patch: Any) -> Any:
     if not _is_named_tuple(before) or not isinstance(patch, dict):
-        raise JsonDecodingError("it is no change of a record")
+        raise json_values.JsonDecodingError("it is no change of a record")
     record_type: Any = type(before)
     kinds = json_values.get_field_types(record_type)
     known = patch.keys() & kinds.keys()
@@ -60,7 +59,7 @@ def _apply_record_patch(before: Any, patch: Any) -> Any:
 def _get_record_patches(delta: dict[str, Any]) -> dict[str, Any]:
     patches = delta.get("patch", {})
     if not isinstance(patches, dict):
-        raise JsonDecodingError("its patch is no object")
+        raise json_values.JsonDecodingError("its patch is no object")
     return patches
 
 
@@ -92,7 +91,7 @@ def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
     Raises JsonDecodingError if the delta is malformed.
     """
     if not isinstance(delta, dict):
-        raise JsonDecodingError("it is no change of a fleet")
+        raise json_values.JsonDecodingError("it is no change of a fleet")
     field_types = json_values.get_field_types(Fleet)
     new: dict[str, Any] = {}
     for name, change in delta.items():
@@ -111,7 +110,7 @@ def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
 
 def _apply_mapping_delta(mapping_type: Any, before: Mapping[str, Any], delta: Any) -> Mapping[str, Any]:
     if not isinstance(delta, dict) or not delta.keys() <= {"put", "gone", "order", "patch"}:
-        raise JsonDecodingError("it is no change of a mapping")
+        raise json_values.JsonDecodingError("it is no change of a mapping")
     gone = frozenset(json_values.decode_value(tuple[str, ...], delta.get("gone", [])))
     result = {key: value for key, value in before.items() if key not in gone}
     result.update(json_values.decode_value(mapping_type, delta.get("put", {}), lenient=True))
@@ -121,6 +120,6 @@ def _apply_mapping_delta(mapping_type: Any, before: Mapping[str, Any], delta: An
     if "order" in delta:
         order = json_values.decode_value(tuple[str, ...], delta["order"])
         if result.keys() != set(order) or len(result) != len(order):
-            raise JsonDecodingError("its order names other keys than it has")
+            raise json_values.JsonDecodingError("its order names other keys than it has")
         result = {key: result[key] for key in order}
     return types.MappingProxyType(result)

@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import base64
 import binascii
-from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
 from sot_tui.agents import arguments, catalog
@@ -32,9 +31,6 @@ from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase, Termina
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 from sot_tui.session import start_defaults, user_check
 from sot_tui.wake import dialog
-
-if TYPE_CHECKING:
-    from sot_tui.comm.registry import Registry
 
 ORIGIN_BYTES = 128
 """The maximum size of the `origin` field, which says who typed the input (docs/reference/socket.md)."""
@@ -295,7 +291,7 @@ def _build_unknown_terminal_reply(key: str) -> OpReply:
     return build_error_reply("unknown_workspace", f"unknown workspace: {key}")
 
 
-def _serialize_terminal(context: OpContext, row: Row, parsed_registry: Registry | None) -> dict[str, object]:
+def _serialize_terminal(context: OpContext, row: Row, parsed_registry: registry.Registry | None) -> dict[str, object]:
     handle = context.rows.addresses.get_mail_address(row)
     entry = (parsed_registry.entry(handle) if parsed_registry is not None and handle else None) or {}
     if not registry.entry_belongs_to_host(entry, context.host):

@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.prompting.attachments import AttachmentStore
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.fleet.agent_view import AgentView
@@ -95,7 +94,7 @@ class PromptRouter:
         core: EngineCore,
         rows: RowManager,
         sessions: SessionWatcher,
-        plugins: ClaudePluginConnections,
+        plugins: plugin_route.ClaudePluginConnections,
         work: ThreadRunner,
     ) -> None:
         self._core, self._rows, self._sessions, self._plugins, self._work = core, rows, sessions, plugins, work

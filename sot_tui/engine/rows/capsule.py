@@ -32,7 +32,6 @@ from sot_tui.engine.rows import capsule_protocol, run_folder, systemd_scope
 from sot_tui.engine.rows.agent_process import AgentProcess, find_program
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.orphans import stop_orphaned_agent
-from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
 from sot_tui.engine.rows.terminal_host import capsule_server
 from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
 from sot_tui.engine.rows.terminal_host.capsule_loop import CapsuleLoop
@@ -215,10 +214,10 @@ def _start_agent(
     recorded = lean_imports.run_predicate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
     clock = SystemClock()
     procs = SystemProcessInfo()
-    run_writer = RunFolderWriter(disk, args.row, args.run, recorded=recorded)
+    run_writer = run_folder.RunFolderWriter(disk, args.row, args.run, recorded=recorded)
     if orphan_error := stop_orphaned_agent(disk, clock, procs, args.row):
         return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, f"refused: {orphan_error}")
-    record = AgentRunRecord(
+    record = run_folder.AgentRunRecord(
         args.run, tuple(_to_valid_utf8(word) for word in args.argv), _to_valid_utf8(root), clock.now(), args.resumed
     )
     try:

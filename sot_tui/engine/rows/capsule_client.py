@@ -17,7 +17,6 @@ from sot_tui.agents import terminal_status
 from sot_tui.base import peers
 from sot_tui.base.errors import SotError
 from sot_tui.engine.rows import capsule_protocol, last_screen
-from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION, MalformedCapsuleMessage
 from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput, ScrollbackPage, TerminalSnapshot
 from sot_tui.wake import passthrough
 
@@ -145,7 +144,7 @@ class CapsuleClient:
         return client
 
     async def _handshake(self) -> None:
-        response = (await self._send_request("hello", lane=PROTOCOL_VERSION))[0]
+        response = (await self._send_request("hello", lane=capsule_protocol.PROTOCOL_VERSION))[0]
         if "error" in response:
             version = response.get("lane")
             raise CapsuleVersionMismatch(str(response["error"]), version if isinstance(version, int) else 0)
@@ -179,7 +178,7 @@ class CapsuleClient:
                 if "signs" in first
                 else terminal_status.terminal_status_from_screen(screen.status, screen.title),
             )
-        except (LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
+        except (LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error
 
     async def read_scrollback(self, start: int, count: int) -> ScrollbackPage:
@@ -196,7 +195,7 @@ class CapsuleClient:
             wrapped = capsule_protocol.decode_line_wraps(parts[0], indexes, columns)
             begin = min(indexes, default=max(start, first))
             return ScrollbackPage(first, total, begin, tuple(rows[index] for index in indexes), wrapped)
-        except (LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
+        except (LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"history that cannot be read: {error}") from error
 
     def on_changed(self, callback: Callable[[], None]) -> None:
@@ -368,7 +367,7 @@ class CapsuleClient:
                 if not line.endswith(b"\n"):
                     break
                 self._sanitize_and_handle_message(capsule_protocol.decode_line(line[:-1]))
-        except (OSError, LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
+        except (OSError, LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             reason = f"what came over the lane cannot be read: {error}"
         self._mark_closed(reason)
 

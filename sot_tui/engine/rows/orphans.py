@@ -20,7 +20,6 @@ from sot_tui.engine.rows import run_folder
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
-    from sot_tui.engine.rows.run_folder import AgentRunRecord
 
 SIGNAL_WAIT_SECS = 2.0
 """How long to wait after SIGTERM, and again after SIGKILL."""
@@ -77,7 +76,7 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfoProv
     return _write_run_record(disk, row, record._replace(ended=clock.now(), reason=reason))
 
 
-def _is_agent_gone(procs: ProcessInfoProvider, record: AgentRunRecord) -> bool:
+def _is_agent_gone(procs: ProcessInfoProvider, record: run_folder.AgentRunRecord) -> bool:
     """Return whether the agent has certainly exited or never started."""
     start = procs.read_process_start_time(record.agent) if record.agent > 1 else None
     if start is None:
@@ -88,7 +87,7 @@ def _is_agent_gone(procs: ProcessInfoProvider, record: AgentRunRecord) -> bool:
     return UNREADABLE_FIELD not in {*boots, *starts} and not _is_agent_alive(procs, record)
 
 
-def _write_run_record(disk: Disk, row: str, record: AgentRunRecord) -> str:
+def _write_run_record(disk: Disk, row: str, record: run_folder.AgentRunRecord) -> str:
     run_writer = run_folder.RunFolderWriter(disk, row, record.run)
     try:
         if run_writer.open() is not None:
@@ -101,7 +100,7 @@ def _write_run_record(disk: Disk, row: str, record: AgentRunRecord) -> str:
     return ""
 
 
-def _is_agent_alive(procs: ProcessInfoProvider, record: AgentRunRecord) -> bool:
+def _is_agent_alive(procs: ProcessInfoProvider, record: run_folder.AgentRunRecord) -> bool:
     if procs.boot_id() != record.boot or procs.read_process_start_time(record.agent) != record.agent_start:
         return False
     return (

@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import json_file
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored
 from sot_tui.base.paths import make_folder
 from sot_tui.base.process_proof import UNREADABLE_FIELD
@@ -129,9 +128,9 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 
 def read_run_record(disk: Disk, row: str, run: str) -> AgentRunRecord | None:
     """Return an agent run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
-    return JsonFile(disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT).read_or_default_only_if_missing(
-        lambda fields: decode_stored(AgentRunRecord, fields), None
-    )
+    return json_file.JsonFile(
+        disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT
+    ).read_or_default_only_if_missing(lambda fields: decode_stored(AgentRunRecord, fields), None)
 
 
 def mark_agent_exit_reported(disk: Disk, row: str, ended: AgentRunRecord) -> bool:
@@ -188,7 +187,7 @@ class RunFolderWriter:
     def write_record(self, run_record: AgentRunRecord) -> None:
         """Write `run.json`, the record of the agent's start and exit, and flush it to disk. Raises OSError."""
         path = run_folder_path(self.row, self._run)
-        JsonFile(self.disk, f"{path}/{_RECORD}").raise_if_newer_format()
+        json_file.JsonFile(self.disk, f"{path}/{_RECORD}").raise_if_newer_format()
         _write_atomically(
             self.disk, f"{path}/{_RECORD}", json.dumps(json_file.add_format_version(run_record._asdict())) + "\n"
         )
@@ -233,7 +232,7 @@ class RunFolderWriter:
         names = set(disk.listdir(path)) if stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() else {""}
         if not names <= _OWN_FILES or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
             return
-        JsonFile(disk, f"{path}/{_RECORD}").raise_if_newer_format()
+        json_file.JsonFile(disk, f"{path}/{_RECORD}").raise_if_newer_format()
         # A folder without a lock file was not created here, or is left over from an interrupted removal.
         lock = disk.open(f"{path}/{_LOCK}", os.O_RDWR) if _LOCK in names else -1
         try:

@@ -16,14 +16,12 @@ from sot_tui.agents import catalog
 from sot_tui.base.clock import Timestamp, parse_timestamp
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm import facts, registry
-from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, RegistryReadStatus
 from sot_tui.session import entry_updates
-from sot_tui.session.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,12 +34,12 @@ DEBOUNCE_SECS = 0.7
 RETRY_SECS = 5.0
 
 
-def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
+def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, entry_updates.StatusUpdate]:
     """Return {entry: status update} for each dialog that has opened or closed without the registry recording it.
 
     `waited` holds the addresses of agents that were seen blocked by a dialog. It is updated in place.
     """
-    missing: dict[Agent, StatusUpdate] = {}
+    missing: dict[Agent, entry_updates.StatusUpdate] = {}
     waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}
     if fleet.registry.reading is not RegistryReadStatus.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
         return missing
@@ -55,14 +53,14 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
         if report.is_blocked or evidence.screen.is_blocked:
             waited.add(entry.handle)
             if is_screen_read and entry.fact == "floor" and not evidence.ended:
-                missing[entry] = StatusUpdate(
-                    StatusSubcommand.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS]
+                missing[entry] = entry_updates.StatusUpdate(
+                    facts.StatusSubcommand.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS]
                 )
         elif entry.fact == "dialog":
             newer = entry.handle in waited or report.since >= (parse_timestamp(entry.status_at) or 0.0)
             has_stopped = bool(report.state) and not report.unsure and newer
             if has_stopped or evidence.ended or evidence.link.gone or (is_screen_read and evidence.screen.source):
-                missing[entry] = StatusUpdate(StatusSubcommand.RESUMED)
+                missing[entry] = entry_updates.StatusUpdate(facts.StatusSubcommand.RESUMED)
     return missing
 
 
@@ -82,7 +80,7 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
                 await changed.wait()
 
 
-async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: StatusUpdate) -> None:
+async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: entry_updates.StatusUpdate) -> None:
     def apply_status_if_entry_unchanged(stored: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         is_unchanged = (
             from_registry.parse_agent(entry.handle, stored) == entry

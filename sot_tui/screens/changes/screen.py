@@ -29,7 +29,6 @@ from sot_tui.screens.changes.comments import ReviewComments, move_comments_with_
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
 from sot_tui.screens.changes.folding import DiffFolding
-from sot_tui.screens.changes.header import TaskPanel
 from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
 from sot_tui.screens.changes.navigation import DiffNavigation
 from sot_tui.screens.changes.review_request import request_or_cancel_review
@@ -80,7 +79,7 @@ class ChangesScreen(BaseScreen[None]):
         self._folding = DiffFolding(self.diff, self.comments, self._rewrap_diff)
         self._navigation = DiffNavigation(self, self.diff, self.files, self._folding, self._findings, self._loader)
         self.search, self._last_review = self._navigation.search, self._agent_review
-        self._task_panel = TaskPanel(machine)
+        self._task_panel = header.TaskPanel(machine)
         self._shown = make_empty_diff_with_note("Reading the changes …")
         self._loading_lock = asyncio.Lock()
         self._failed_at_version = ""

@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
     from textual.app import App, ComposeResult
 
-    from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
 _DESCRIPTION_MATCH_SCORE = 0.01
 """Score of a match in the description; lower than that of any match in a name."""
@@ -120,7 +119,7 @@ class ActionAndAgentProvider(Provider):
                     show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now())),
                 )
 
-    def _make_action_callback(self, action: UserAction) -> Callable[[], None]:
+    def _make_action_callback(self, action: actions.UserAction) -> Callable[[], None]:
         return partial(_run_action, self.app, actions.to_namespaced_action_string(action))
 
 
@@ -129,7 +128,7 @@ def _format_palette_entry(name: Content, description: str) -> Content:
     return Content("\n").join([name, show.make_sanitized_content(description, "not bold $faint")])
 
 
-def _list_actions(context: KeyContext) -> list[UserAction]:
+def _list_actions(context: KeyContext) -> list[actions.UserAction]:
     """Return the actions that the command palette offers: those of the screen's key context, and the global ones.
 
     Actions that need to know which key was pressed, such as answering by number, are left out.
@@ -140,12 +139,12 @@ def _list_actions(context: KeyContext) -> list[UserAction]:
     return [action for action in (*own, *general) if not action.takes_key]
 
 
-def _format_action_name_and_keys(action: UserAction) -> str:
+def _format_action_name_and_keys(action: actions.UserAction) -> str:
     name = action.label or _NAMES.get(action.name) or action.name.replace("_", " ")
     return f"{name}  ({actions.format_keys(action) or 'no key'})"
 
 
-def _explain_why_refused(screen: BaseScreen[object], action: UserAction) -> str:
+def _explain_why_refused(screen: BaseScreen[object], action: actions.UserAction) -> str:
     return screen.explain_why_action_unavailable(action.name) if action.where is screen.active_context else ""
 
 

@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from textual.timer import Timer
     from textual.widgets.button import ButtonVariant
 
-    from sot_tui.screens.actions import KeyContext
     from sot_tui.screens.window_state import WindowState
 
 T = TypeVar("T")
@@ -76,7 +75,7 @@ class ConfirmationButton(Button):
         if isinstance(self.screen, YesNoDialog):
             self.screen.update_button_labels()
 
-    def choose_key(self, where: KeyContext, earlier: Sequence[ConfirmationButton]) -> None:
+    def choose_key(self, where: actions.KeyContext, earlier: Sequence[ConfirmationButton]) -> None:
         """Choose a key that fits the label, and that neither an action nor an `earlier` button has."""
         self.key = actions.format_shortest_key(self.action_name, where)
         if not self.key or actions.is_rebound(self.action_name, where):

@@ -13,7 +13,6 @@ from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.list import layout, wording
-from sot_tui.screens.list.layout import AgentListRow, ListRowKind
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
@@ -69,7 +68,7 @@ def count_rows_needed_for_entry(line: AgentListEntry, text: EntryText, heading: 
 
 
 @lru_cache(_CACHED_ROWS)
-def render_entry_row(entry: EntryAppearance, slot: AgentListRow) -> tuple[StyledTextSpan, ...]:
+def render_entry_row(entry: EntryAppearance, slot: layout.AgentListRow) -> tuple[StyledTextSpan, ...]:
     """Render one screen row of an agent's list entry.
 
     The row is always exactly one cell narrower than the list, whatever untrusted text it contains.
@@ -81,7 +80,7 @@ def render_entry_row(entry: EntryAppearance, slot: AgentListRow) -> tuple[Styled
         summary = _wrap_into_rows(text.summary, room, slot.rows - 1)[slot.part - 1]
         last = text.diff_stat if slot.part == slot.rows - 1 else [StyledTextSpan(" " * _measure(text.diff_stat))]
         return bar, StyledTextSpan(f"  {show.fit_to_width(summary, room)}", _summary_style(line)), *last
-    is_single = slot.kind is ListRowKind.LINE
+    is_single = slot.kind is layout.ListRowKind.LINE
     summary = text.summary * is_single
     reserved = _count_cells_kept_for_summary(entry, room) if summary else 0
     tail = _choose_tail(entry, room - reserved, text.diff_stat if is_single else ())

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet import labels, overview
-from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 from sot_tui.fleet.roster import JOINED_FIELDS, get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.user_marks import UserMarks
@@ -35,7 +34,7 @@ class _CachedEntry:
     agent: AgentView
     project: str
     name: str
-    entry: AgentListEntry | None = None
+    entry: overview.AgentListEntry | None = None
     valid_until: int = 0
     """The first second at which `entry` may be out of date."""
     depends_on_others: bool = False
@@ -50,7 +49,7 @@ def _get_data_shared_by_all_entries(fleet: Fleet, marks: UserMarks) -> tuple[obj
     return rest, marks, find_unmerged_work(fleet)
 
 
-def _depends_on_other_agents(entry: AgentListEntry, marks: UserMarks, now: float) -> bool:
+def _depends_on_other_agents(entry: overview.AgentListEntry, marks: UserMarks, now: float) -> bool:
     """Return whether this list entry must be rebuilt when any other agent changes.
 
     Name clashes between agents are handled separately and do not count.
@@ -73,10 +72,10 @@ class OverviewCache:
         self._shared_inputs: tuple[object, ...] = ()
         self._entries: dict[str, _CachedEntry] = {}
         self._agents_per_project: Counter[str] = Counter()
-        self._overview = AgentListSnapshot({}, 0)
+        self._overview = overview.AgentListSnapshot({}, 0)
         self._valid_seconds = range(0)
 
-    def get_or_build_overview(self, fleet: Fleet, marks: UserMarks, now: float) -> AgentListSnapshot:
+    def get_or_build_overview(self, fleet: Fleet, marks: UserMarks, now: float) -> overview.AgentListSnapshot:
         second = int(now)
         if fleet is self._fleet and marks is self._marks and second in self._valid_seconds:
             return self._overview
@@ -124,7 +123,7 @@ class OverviewCache:
             if cached.name != names[key]:
                 cached.name, cached.entry = names[key], None
 
-    def _build_missing_and_expired_entries(self, now: float) -> list[AgentListEntry]:
+    def _build_missing_and_expired_entries(self, now: float) -> list[overview.AgentListEntry]:
         second, entries = int(now), []
         for position, cached in enumerate(self._entries.values()):
             if cached.entry and second >= cached.valid_until:
@@ -139,5 +138,5 @@ class OverviewCache:
             entries.append(cached.entry)
         return entries
 
-    def _build_entry(self, cached: _CachedEntry, now: float) -> AgentListEntry:
+    def _build_entry(self, cached: _CachedEntry, now: float) -> overview.AgentListEntry:
         return overview.build_agent_list_entry(self._fleet, cached.agent, cached.name, self._marks, now, self._machine)

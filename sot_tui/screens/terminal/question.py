@@ -14,7 +14,6 @@ from sot_tui.wake.screen_lines import read_screen_lines
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.wake.terminal import ScreenSnapshot
 
 READ_SECS = 0.6
@@ -24,7 +23,7 @@ READ_SECS = 0.6
 class DetectedTerminalDialog(NamedTuple):
     """A dialog found on a terminal's screen, with its position."""
 
-    question: AgentQuestion
+    question: questions.AgentQuestion
     rows: range
     columns: int
     """How many columns its text takes."""

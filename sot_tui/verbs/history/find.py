@@ -8,7 +8,6 @@ from itertools import islice
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.base import clock, jsonline, options
-from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
@@ -84,9 +83,9 @@ def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
     return {
         **wording.serialize_search_hit_location(hit),
         "title": hit.title or None,
-        "updated": format_timestamp(hit.file.modified_at),
+        "updated": clock.format_timestamp(hit.file.modified_at),
         "role": hit.role,
-        "at": format_timestamp(hit.at) if hit.at else None,
+        "at": clock.format_timestamp(hit.at) if hit.at else None,
         "text": hit.text,
     }
 

@@ -6,7 +6,6 @@ import os
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.base import clock, options
-from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
@@ -59,7 +58,7 @@ def _turn_as_json(group: finished.FinishedTurnGroup, turn: finished.FinishedTurn
         "today": group.period == finished.TODAY,
         "asked": turn.hit.text or None,
         "answered": turn.answer or None,
-        "ended": format_timestamp(turn.ended),
+        "ended": clock.format_timestamp(turn.ended),
         "duration_s": int(turn.secs),
         "files": turn.files,
         "branch": turn.branch or None,

@@ -6,15 +6,11 @@ import os
 
 from sot_tui.base import options, program, user_input
 from sot_tui.base.errors import ExitCode
-from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import install_targets
 from sot_tui.notify import settings as push_settings
 from sot_tui.setup import other_terminals
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
-
-if TYPE_CHECKING:
-    from sot_tui.setup.other_terminals import AgentSetupPlan, SetupResult
 
 USAGE = """\
 Examples:
@@ -68,7 +64,7 @@ def main(argv: list[str]) -> int:
     return ExitCode.FAILED if plan.problems or result.problems else ExitCode.OK
 
 
-def _format_setup_preview(plan: AgentSetupPlan) -> str:
+def _format_setup_preview(plan: other_terminals.AgentSetupPlan) -> str:
     lines = [] if plan.is_empty else ["This removes:" if plan.removes else "This adds or updates:"]
     for change in plan.changes:
         lines.append(f"{change.account_display_name}, in {change.target.folder}")
@@ -80,7 +76,7 @@ def _format_setup_preview(plan: AgentSetupPlan) -> str:
     return "".join(f"{line}\n" for line in (*lines, *(f"Note: {note}" for note in plan.notes)))
 
 
-def _print_setup_result(plan: AgentSetupPlan, result: SetupResult) -> None:
+def _print_setup_result(plan: other_terminals.AgentSetupPlan, result: other_terminals.SetupResult) -> None:
     print_stderr(*result.problems)
     if result.done:
         names = ", ".join(change.account_display_name for change in result.done)

@@ -23,14 +23,13 @@ from sot_tui.wire.machines import ssh, stored
 if TYPE_CHECKING:
     from subprocess import Popen
 
-    from sot_tui.wire.machines.stored import RemoteMachine
 
 RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn"})
 """The subcommands whose `main` takes the machine as its second argument."""
 _CHUNK = 1 << 16
 
 
-def resolve_machine(host: str) -> RemoteMachine:
+def resolve_machine(host: str) -> stored.RemoteMachine:
     """Return the machine that `--on` names, by its name or SSH destination.
 
     If the user has not added it with `sot-tui machine`, `host` is parsed as a new destination. Raises UsageError.
@@ -42,7 +41,7 @@ def resolve_machine(host: str) -> RemoteMachine:
     )
 
 
-def run_on_remote_machine(machine: RemoteMachine, args: list[str]) -> int:
+def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str]) -> int:
     """Run sot-tui with these arguments on a machine, and return its exit code."""
     import subprocess  # noqa: PLC0415  (slow to import)
 

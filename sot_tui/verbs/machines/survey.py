@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
-    from sot_tui.wire.machines.stored import RemoteMachine
 
 SURVEY_LOGIN_SECS = 6.0
 """How long a listing waits for a machine to let it in. A dead machine delays the command by this much."""
@@ -25,7 +24,7 @@ SURVEY_LOGIN_SECS = 6.0
 class MachineReply(NamedTuple):
     """One machine's reply, or the error if the request failed."""
 
-    machine: RemoteMachine
+    machine: stored.RemoteMachine
     payload: dict[str, Any]
     version: str = ""
     error: SotError | None = None
@@ -41,14 +40,14 @@ class MultiMachineQuery:
         self,
         home: CommHome,
         ask: Callable[[RemoteDaemonSession], dict[str, Any]],
-        on: RemoteMachine | None = None,
+        on: stored.RemoteMachine | None = None,
         *,
         local_only: bool = False,
     ) -> None:
         self._home, self._ask, self._on = home, ask, on
         self._notes: list[str] = []
         self._unshown: tuple[str, ...] = ()
-        self.machines: tuple[RemoteMachine, ...] = (on,) if on else ()
+        self.machines: tuple[stored.RemoteMachine, ...] = (on,) if on else ()
         if not (on or local_only):
             try:
                 self.machines = stored.list_machines(home, os.environ)
@@ -80,14 +79,14 @@ class MultiMachineQuery:
         for name in self._unshown if os.isatty(2) else ():
             print_stderr(f"note: the agents on {name} are not shown; to add it: sot-tui machine add {name}")
 
-    def _start_query_thread(self, machine: RemoteMachine) -> Thread:
+    def _start_query_thread(self, machine: stored.RemoteMachine) -> Thread:
         from threading import Thread  # noqa: PLC0415  (most users have no other machine)
 
         thread = Thread(target=self._query_machine, args=(machine,), daemon=True)
         thread.start()
         return thread
 
-    def _query_machine(self, machine: RemoteMachine) -> None:
+    def _query_machine(self, machine: stored.RemoteMachine) -> None:
         from sot_tui.wire.machines.daemon_session import LOGIN_SECS, RemoteDaemonSession  # noqa: PLC0415  (as above)
 
         login_secs = LOGIN_SECS if self._on else SURVEY_LOGIN_SECS

@@ -10,10 +10,9 @@ from sot_tui.verbs.shared.console import ERR, print_stderr
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 
-def identify_caller(home: CommHome, *, rebind: bool = False, needs_address: bool = True) -> SessionIdentity:
+def identify_caller(home: CommHome, *, rebind: bool = False, needs_address: bool = True) -> identity.SessionIdentity:
     """Return the identity of the agent session that runs this command, and print any warnings to stderr."""
     caller = identity.resolve_identity(home, os.environ, identity.get_working_folder(), rebind=rebind)
     print_identity_notes(caller, needs_address=needs_address)
@@ -21,7 +20,7 @@ def identify_caller(home: CommHome, *, rebind: bool = False, needs_address: bool
     return caller._replace(name="", refusal=refusal) if refusal else caller
 
 
-def print_identity_notes(caller: SessionIdentity, *, needs_address: bool = True) -> None:
+def print_identity_notes(caller: identity.SessionIdentity, *, needs_address: bool = True) -> None:
     """Say why the caller's address was not used. Programs get the protocol's wording.
 
     Having joined in another project is normal for a shell, so it is mentioned only if the command needs an address.

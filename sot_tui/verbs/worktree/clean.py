@@ -13,7 +13,6 @@ from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity, user_check
 from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.caller import identify_caller
@@ -25,7 +24,6 @@ from sot_tui.work.working_copy import approval
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import WorktreeState
 
 USAGE = """\
@@ -71,7 +69,7 @@ def main(argv: list[str]) -> int:
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     snapshot = registry.read_registry(home)
-    if isinstance(snapshot, RegistryReadFailed):
+    if isinstance(snapshot, registry.RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was removed")
     cwd = identity.get_working_folder()
     try:
@@ -98,12 +96,12 @@ def main(argv: list[str]) -> int:
     return ExitCode.FAILED if wanted and kept_any else code
 
 
-def _list_names(repo: Repository, state: WorktreeState) -> set[str]:
+def _list_names(repo: git.Repository, state: WorktreeState) -> set[str]:
     return {discard_worktree.get_name(repo, state), os.path.basename(state.tree.path), state.tree.path}
 
 
 def _remove_or_keep_worktrees(
-    repo: Repository, states: list[WorktreeState], args: options.ParsedArgs, cwd: str
+    repo: git.Repository, states: list[WorktreeState], args: options.ParsedArgs, cwd: str
 ) -> bool:
     """Remove the named worktrees, or all if none is named, and return whether any of them had to be kept."""
     wanted, kept_any = args.positionals, False
@@ -132,7 +130,7 @@ def _remove_or_keep_worktrees(
     return kept_any
 
 
-def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:
+def _discard_unfinished_worktrees(repo: git.Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:
     """Delete the leftovers of interrupted worktree creations and removals.
 
     Returns a map from worktree name to whether its leftovers were deleted (or would be, in a dry run).
@@ -168,7 +166,7 @@ def _tear_down(path: str) -> None:
         remove_worktree.tear_down(get_current_comm_home().clock, path, command)
 
 
-def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: bool, discard: bool) -> str:
+def _remove_worktree_and_branch(repo: git.Repository, state: WorktreeState, *, dry: bool, discard: bool) -> str:
     """Remove a worktree and its branch, unless this is a dry run. Return git's error, or "" on success."""
     tree = state.tree
     if dry:

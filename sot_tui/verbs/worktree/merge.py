@@ -41,7 +41,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
-    from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -148,7 +147,7 @@ class _PlannedMerge(NamedTuple):
 class _MergeCommand:
     """One run of `sot-tui merge`."""
 
-    def __init__(self, home: CommHome, caller: SessionIdentity, args: options.ParsedArgs) -> None:
+    def __init__(self, home: CommHome, caller: identity.SessionIdentity, args: options.ParsedArgs) -> None:
         self._home, self._caller, self._args = home, caller, args
         # Removed from the environment, so that the project's check and git's hooks do not inherit it.
         self._can_ask = bool(os.environ.pop(TERMINAL_VARIABLE, "")) or os.isatty(0)
@@ -374,7 +373,7 @@ def _report_waiting_for_other_merge(stage: MergeStage) -> None:
         print_stderr(f"{_PREFIX} waiting for another merge in this repository")
 
 
-def _describe_requester(home: CommHome, caller: SessionIdentity) -> str:
+def _describe_requester(home: CommHome, caller: identity.SessionIdentity) -> str:
     """Describe for the event log who ran this command: the user, or an agent and how it was identified."""
     pid = home.procs.pid()
     if reason := user_check.explain_why_caller_is_not_user(home, os.environ, pid):

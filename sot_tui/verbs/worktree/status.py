@@ -10,7 +10,6 @@ from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.evidence import Moment, is_newly_registered
 from sot_tui.session import identity
@@ -21,7 +20,6 @@ from sot_tui.work import git, remove_worktree, worktrees
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.work.worktrees import WorktreeState
 
 USAGE = """\
 Examples:
@@ -45,7 +43,7 @@ def main(argv: list[str]) -> int:
         return report_failure(f"{_PREFIX} {error.message}")
     home = get_current_comm_home()
     snapshot = registry.read_registry(home)
-    readable = None if isinstance(snapshot, RegistryReadFailed) else snapshot
+    readable = None if isinstance(snapshot, registry.RegistryReadFailed) else snapshot
     states = [
         remove_worktree.read_worktree_state_for_removal(repo, tree, readable, home.clock.now()) for tree in repo.linked
     ]
@@ -64,7 +62,7 @@ def main(argv: list[str]) -> int:
     return ExitCode.FAILED if any(state.error for state in states) else ExitCode.OK
 
 
-def _format_worktree(state: WorktreeState, starting: set[str]) -> str:
+def _format_worktree(state: worktrees.WorktreeState, starting: set[str]) -> str:
     tree = state.tree
     location = f"{tree.path}  {tree.branch or 'no branch'}"
     notes = dict.fromkeys(starting, " (starting)") | dict.fromkeys(state.live, "")
@@ -72,7 +70,7 @@ def _format_worktree(state: WorktreeState, starting: set[str]) -> str:
     return f"{location}{agents}\n    {', '.join(_describe_git_state(state))}\n"
 
 
-def _describe_git_state(state: WorktreeState) -> list[str]:
+def _describe_git_state(state: worktrees.WorktreeState) -> list[str]:
     if state.interrupted:
         return [f"its {state.interrupted} is not finished; worktree-clean removes what is left"]
     parts = []
@@ -95,7 +93,7 @@ def _describe_git_state(state: WorktreeState) -> list[str]:
     return parts + ([f"not known: {state.error}"] if state.error else [])
 
 
-def _worktree_as_json(state: WorktreeState, cwd: str) -> dict[str, Any]:
+def _worktree_as_json(state: worktrees.WorktreeState, cwd: str) -> dict[str, Any]:
     changed, untracked, ignored = state.changes or (None, None, None)
     return {
         "path": state.tree.path,

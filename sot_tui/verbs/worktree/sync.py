@@ -13,14 +13,12 @@ from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity, routes
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.work import git, worktree_state
 
 if TYPE_CHECKING:
-    from sot_tui.session.identity import SessionIdentity
     from sot_tui.work.worktrees import WorktreeState
 
 USAGE = """\
@@ -54,9 +52,9 @@ def main(argv: list[str]) -> int:
         return report_failure(f"{_PREFIX} {error.message}")
 
 
-def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitCode:
+def _remind_agents_behind_base(home: CommHome, caller: identity.SessionIdentity) -> ExitCode:
     snapshot = registry.read_registry(home)
-    if isinstance(snapshot, RegistryReadFailed):
+    if isinstance(snapshot, registry.RegistryReadFailed):
         return report_failure(_REGISTRY_UNREADABLE)
     error = identity.explain_why_cannot_send(caller)
     if error:
@@ -105,7 +103,7 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
         return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged. Run it in the one to update")
     snapshot = registry.read_registry(home)
     state = worktree_state.read_worktree_state(
-        repo, tree, None if isinstance(snapshot, RegistryReadFailed) else snapshot, home.clock.now()
+        repo, tree, None if isinstance(snapshot, registry.RegistryReadFailed) else snapshot, home.clock.now()
     )
     reason = _find_merge_blocker(state)
     if reason:

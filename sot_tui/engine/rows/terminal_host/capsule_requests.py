@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import processes
 from sot_tui.engine.rows import capsule_protocol, keys
-from sot_tui.engine.rows.capsule_protocol import MalformedCapsuleMessage
 from sot_tui.engine.rows.emulation import extract_input_modes
 from sot_tui.engine.rows.last_screen import encode_screen_metadata
 
@@ -98,7 +97,7 @@ class CapsuleRequestHandler:
             message = capsule_protocol.decode_line(line)
             request_id = capsule_protocol.get_request_id(message)
             op = capsule_protocol.get_string(message, "op")
-        except MalformedCapsuleMessage:
+        except capsule_protocol.MalformedCapsuleMessage:
             return None
         try:
             handler = self._get_handler_if_authorized(viewer, op)
@@ -108,7 +107,7 @@ class CapsuleRequestHandler:
             ]
         except CapsuleRequestRefused as refused:
             response = {"id": request_id, "error": refused.message, "code": refused.code, **refused.extra_fields}
-        except MalformedCapsuleMessage as error:
+        except capsule_protocol.MalformedCapsuleMessage as error:
             response = {"id": request_id, "error": error.message, "code": "bad_request"}
         except Exception as error:  # noqa: BLE001  (a bug here fails one request and never stops the agent)
             response = {"id": request_id, "error": f"{type(error).__name__}: {error}", "code": "internal"}
@@ -254,7 +253,7 @@ class CapsuleRequestHandler:
         modes = extract_input_modes(self._run.get_screen_snapshot())
         data = [keys.encode_key(key, modes) for key in pressed]
         if None in data:
-            raise MalformedCapsuleMessage("there is no such key")
+            raise capsule_protocol.MalformedCapsuleMessage("there is no such key")
         yield self._queue_agent_input(b"".join(part for part in data if part))
 
     def _handle_mouse(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
@@ -267,7 +266,7 @@ class CapsuleRequestHandler:
     def _handle_paste(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         part, text = capsule_protocol.get_string(message, "part", "whole"), capsule_protocol.get_string(message, "text")
         if part not in capsule_protocol.PASTE_PARTS:
-            raise MalformedCapsuleMessage(
+            raise capsule_protocol.MalformedCapsuleMessage(
                 "a paste is whole, or the first, the next or the last part of one, or dropped"
             )
         modes = extract_input_modes(self._run.get_screen_snapshot())
@@ -305,7 +304,7 @@ class CapsuleRequestHandler:
         try:
             data = binascii.a2b_base64(capsule_protocol.get_string(message, "data_b64"), strict_mode=True)
         except (binascii.Error, ValueError) as error:
-            raise MalformedCapsuleMessage("data_b64 is no base64") from error
+            raise capsule_protocol.MalformedCapsuleMessage("data_b64 is no base64") from error
         if "revision" not in message:
             yield self._queue_agent_input(data)
             return
