@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.policy import UNSEEN, ScreenStillnessTracker, WakeAction
+from sot_tui.wake.prompt import InputBoxAvailability
 
 if TYPE_CHECKING:
     from sot_tui.wake.policy import AgentStateForWakeDecision, TerminalObservation
@@ -128,7 +129,7 @@ class WakeAttempt:
         # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
         is_undisturbed = observation.user_idle_s is None or observation.user_idle_s > now - typed_at
         if (
-            prompt_state.verdict is prompt.InputBoxAvailability.HOLDS
+            prompt_state.verdict is InputBoxAvailability.HOLDS
             and is_settled
             and is_undisturbed
             and not prompt_state.vim
@@ -140,7 +141,7 @@ class WakeAttempt:
         return EndWakeAttemptStep("the line was typed and is not alone in the box; Enter is owed")
 
     def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
-        if prompt.read_claude_input_box_state(observation.screen).verdict is not prompt.InputBoxAvailability.HOLDS:
+        if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxAvailability.HOLDS:
             return EndWakeAttemptStep("")
         if now - self._sent_at < SENT_SECS:
             return WaitAndRecheckStep("the line is still in the box")

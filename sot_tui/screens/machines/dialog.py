@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.machines.connections import MachineConnections
     from sot_tui.screens.window_state import WindowState
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 _NAME_CELLS = 16
 
@@ -150,7 +151,7 @@ class MachinesDialog(Dialog[str]):
             # The app owns the worker, so that closing this dialog does not abandon an installation.
             self.app.run_worker(self._add_machine(machine), group="machine", exit_on_error=False)
 
-    async def _add_machine(self, machine: stored.RemoteMachine, *, install: bool = False) -> None:
+    async def _add_machine(self, machine: RemoteMachine, *, install: bool = False) -> None:
         app, connections = self.app, self._connections
         self._show_progress(f"{'Installing sot-tui on' if install else 'Connecting to'} {machine.target} …")
         try:
@@ -166,7 +167,7 @@ class MachinesDialog(Dialog[str]):
         if app.is_running:
             await connections.reload_machine_list()
 
-    async def _offer_install_or_ssh_login(self, machine: stored.RemoteMachine, error: SotError) -> None:
+    async def _offer_install_or_ssh_login(self, machine: RemoteMachine, error: SotError) -> None:
         if isinstance(error, NotInstalledOnMachine):
             facts = (("Why", error.message), ("Install", "This version, in your home folder there."))
             dialog = ConfirmDialog(self.window_state, f"Install sot-tui on {machine.name}?", facts, "Install")
