@@ -36,6 +36,10 @@ class LastPushResult(NamedTuple):
     reason: str
 
     @property
+    def has_failed(self) -> bool:
+        return self.result == PushOutcome.FAILED.value
+
+    @property
     def failure_cause(self) -> str:
         """The cause of a failed delivery, or "" if the log gives none."""
         return self.reason.partition(decision_log.CAUSE_PREFIX)[2]

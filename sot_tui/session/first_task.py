@@ -20,9 +20,10 @@ _POLL_SECS = 0.2
 def queue_task_as_prompt(daemon: rows.DaemonRequestSettings, row: str, task: str) -> None:
     """Queue the task as the user's first prompt; raises SotError. Repeating this does not queue it twice."""
     run_command = partial(rows.run_engine_command, daemon)
-    failure = send_prompt(run_command, f"row:{row}", task, id=f"first-task-{row}"[-64:], first_task=True)
-    if failure:
-        raise SotError(f"{failure.reason}{' (it may be queued all the same)' if failure.outcome_unknown else ''}")
+    try:
+        send_prompt(run_command, f"row:{row}", task, id=f"first-task-{row}"[-64:], first_task=True)
+    except rows.TerminalRequestFailure as failure:
+        raise SotError(failure.message + " (it may be queued all the same)" * failure.outcome_unknown) from failure
 
 
 def send_task_as_mail(

@@ -1,11 +1,15 @@
 """A client for the daemon's requests that list, create and destroy agent terminals (rows).
 
-Each function sends one request (docs/reference/socket.md). A refusal is reported with the daemon's own message. If a
-request that changes something gets no answer, its outcome is reported as unknown. Authorization is up to the caller.
+Each function sends one request (docs/reference/socket.md). A refusal raises `TerminalRequestFailure` with the daemon's
+own message. If a request that changes something gets no answer, its outcome is reported as unknown. Authorization is up
+to the caller.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from sot_tui.base.errors import SotError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
@@ -17,7 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
-    from sot_tui.wire.client import ClientIdentity
+    from sot_tui.wire.client import ClientIdentity, DaemonResponse
 
 READY = "ready"
 """The only phase in which a row accepts input."""
@@ -62,39 +66,37 @@ class DaemonTerminalInfo(NamedTuple):
     """The daemon's name for the agent in the row."""
 
 
-class TerminalRequestFailure(NamedTuple):
-    """A daemon request that failed, or whose outcome is unknown."""
+class TerminalRequestFailure(SotError):
+    """A daemon request failed. With `outcome_unknown`, it may have been carried out anyway."""
 
-    reason: str
-    outcome_unknown: bool = False
-    """Whether the request may have been carried out anyway."""
-    is_unknown_op: bool = False
-    is_handle_taken: bool = False
+    def __init__(self, message: str, *, outcome_unknown: bool = False, refusal: DaemonResponse | None = None) -> None:
+        super().__init__(message)
+        self.outcome_unknown = outcome_unknown
+        self.is_unknown_op = bool(refusal and refusal.is_unknown_op)
+        self.is_handle_taken = bool(refusal and refusal.error_code == "handle_in_use")
 
 
 def find_daemon(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, explicit: str = ""
-) -> DaemonRequestSettings | TerminalRequestFailure:
+) -> DaemonRequestSettings:
     """Locate this machine's daemon, or the one at an explicit endpoint."""
     lookup = endpoints.find_local_daemon(home, environ, explicit)
     if not lookup.endpoint:
-        return TerminalRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
+        raise TerminalRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
     asker = wire.build_client_identity(environ, context.host, context.name, home.path)
     return DaemonRequestSettings(home, lookup.endpoint, asker, wire.read_response_timeout(environ), lookup.warnings)
 
 
-def query_daemon_host_name(daemon: DaemonRequestSettings) -> str | TerminalRequestFailure:
+def query_daemon_host_name(daemon: DaemonRequestSettings) -> str:
     """Ask a daemon for the name of the machine that it runs on."""
-    response = _send_daemon_request(daemon, "version.query", {})
-    if isinstance(response, TerminalRequestFailure):
-        return response
-    daemon_info = response.get("daemon")
-    host = daemon_info.get("host") if isinstance(daemon_info, dict) else None
-    return (
-        host
-        if isinstance(host, str) and host
-        else TerminalRequestFailure("the daemon does not say which machine it runs on")
-    )
+    if host := get_str(_query_daemon_info(daemon), "host"):
+        return host
+    raise TerminalRequestFailure("the daemon does not say which machine it runs on")
+
+
+def _query_daemon_info(daemon: DaemonRequestSettings) -> dict[str, Any]:
+    info = _send_daemon_request(daemon, "version.query", {}, only_reads=True).get("daemon")
+    return info if isinstance(info, dict) else {}
 
 
 class RemoteProject(NamedTuple):
@@ -107,31 +109,29 @@ class RemoteProject(NamedTuple):
     comm_home: str
 
 
-def query_project_for_folder(
-    daemon: DaemonRequestSettings, folder: str
-) -> RemoteProject | TerminalRequestFailure | None:
+def query_project_for_folder(daemon: DaemonRequestSettings, folder: str) -> RemoteProject | None:
     """Ask a daemon which project a folder belongs to. Return None if the daemon does not support this request."""
-    response = _send_daemon_request(daemon, "tui.project", {"folder": folder})
-    if isinstance(response, TerminalRequestFailure):
-        return None if response.is_unknown_op else response
+    try:
+        response = _send_daemon_request(daemon, "tui.project", {"folder": folder}, only_reads=True)
+    except TerminalRequestFailure as failure:
+        if failure.is_unknown_op:
+            return None
+        raise
     project = RemoteProject(*(get_str(response, key).replace("\0", "") for key in RemoteProject._fields))
     return project if project.root.startswith("/") and project.repo else None
 
 
 def supports_agent_arguments(daemon: DaemonRequestSettings) -> bool:
     """Return whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
-    response = _send_daemon_request(daemon, "version.query", {})
-    daemon_info = None if isinstance(response, TerminalRequestFailure) else response.get("daemon")
-    return isinstance(daemon_info, dict) and daemon_info.get("row_arguments") is True
+    with suppress(TerminalRequestFailure):
+        return _query_daemon_info(daemon).get("row_arguments") is True
+    return False
 
 
-def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo] | TerminalRequestFailure:
-    response = _send_daemon_request(daemon, "workspace.list", {})
-    if isinstance(response, TerminalRequestFailure):
-        return response
-    rows = response.get("workspaces")
+def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo]:
+    rows = _send_daemon_request(daemon, "workspace.list", {}, only_reads=True).get("workspaces")
     if not isinstance(rows, list) or not all(isinstance(row, dict) and get_str(row, "workspace_id") for row in rows):
-        return TerminalRequestFailure("the daemon's list of terminals could not be read")
+        raise TerminalRequestFailure("the daemon's list of terminals could not be read")
     return [
         DaemonTerminalInfo(
             get_str(row, "workspace_id"),
@@ -146,95 +146,74 @@ def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo] | 
     ]
 
 
-def create_terminal(
-    daemon: DaemonRequestSettings, request: Mapping[str, Any]
-) -> tuple[str, list[str]] | TerminalRequestFailure:
+def create_terminal(daemon: DaemonRequestSettings, request: Mapping[str, Any]) -> tuple[str, list[str]]:
     """Ask the daemon to create an agent terminal (row), and return its id and any warnings."""
     timeout = daemon.timeout + DESTROY_SECS  # it asks the user's shell, and may remove an ended agent
     response = _send_terminal_change_request(daemon._replace(timeout=timeout), "workspace.create", request)
-    if isinstance(response, TerminalRequestFailure):
-        return response
     return response["workspace_id"], [sanitize_line(str(text)) for text in response.get("warnings") or ()]
 
 
-def destroy_terminal(daemon: DaemonRequestSettings, row: str) -> str | TerminalRequestFailure:
-    """Ask the daemon to stop an agent and remove its terminal (row). Returns the row's id."""
+def destroy_terminal(daemon: DaemonRequestSettings, row: str) -> None:
+    """Ask the daemon to stop an agent and remove its terminal (row)."""
     with_long_timeout = daemon._replace(timeout=max(daemon.timeout, DESTROY_SECS))
-    response = _send_terminal_change_request(with_long_timeout, "workspace.destroy", {"workspace_id": row})
-    return response if isinstance(response, TerminalRequestFailure) else get_str(response, "workspace_id")
+    _send_terminal_change_request(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
-def wait_until_terminal_ready(daemon: DaemonRequestSettings, row: str, timeout: float) -> TerminalRequestFailure | None:
-    """Wait until an agent terminal (row) is ready. Returns None on success, or the failure."""
+def wait_until_terminal_ready(daemon: DaemonRequestSettings, row: str, timeout: float) -> None:
+    """Wait until an agent terminal (row) is ready."""
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout
     while True:
-        rows = list_terminals(daemon)
-        if isinstance(rows, TerminalRequestFailure):
-            return rows
-        phase = next((candidate.phase for candidate in rows if candidate.id == row), None)
+        phase = next((candidate.phase for candidate in list_terminals(daemon) if candidate.id == row), None)
         if phase == READY:
-            return None
+            return
         if phase is None:
-            return TerminalRequestFailure("the daemon does not list it any more")
+            raise TerminalRequestFailure("the daemon does not list it any more")
         if phase in FINAL_PHASES:
-            return TerminalRequestFailure(f"it will not become ready (phase: {phase})")
+            raise TerminalRequestFailure(f"it will not become ready (phase: {phase})")
         remaining = deadline - clock.monotonic()
         if remaining <= 0:
-            return TerminalRequestFailure(f"it was not ready within {timeout:g}s (phase: {phase or 'not said'})")
+            raise TerminalRequestFailure(f"it was not ready within {timeout:g}s (phase: {phase or 'not said'})")
         clock.sleep(min(POLL_SECS, remaining))
 
 
-def type_line_into_terminal(
-    daemon: DaemonRequestSettings, row: str, line: str, origin: str
-) -> str | TerminalRequestFailure:
+def type_line_into_terminal(daemon: DaemonRequestSettings, row: str, line: str, origin: str) -> str:
     """Type a line into an agent terminal (row) and press Enter. Returns whether the daemon says Enter was sent."""
     import base64  # noqa: PLC0415  (only needed here)
 
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
     request = {"workspace_id": row, "data_b64": data, "enter": True, "origin": origin}
     response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "pty.input", request)
-    if isinstance(response, TerminalRequestFailure):
-        return response
-    return (
-        get_str(response, "enter")
-        if response.get("ok") is True
-        else TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
-    )
+    if response.get("ok") is not True:
+        raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
+    return get_str(response, "enter")
 
 
-def run_engine_command(daemon: DaemonRequestSettings, name: str, /, **fields: object) -> TerminalRequestFailure | None:
-    """Run one of a dashboard's commands. Returns None on success, or the failure."""
+def run_engine_command(daemon: DaemonRequestSettings, name: str, /, **fields: object) -> None:
+    """Run one of a dashboard's commands."""
     request = {"command": name, "fields": fields}
     response = _send_daemon_request(daemon._replace(timeout=max(daemon.timeout, INPUT_SECS)), "tui.do", request)
-    if isinstance(response, TerminalRequestFailure):
-        return response
     outcome = response.get("outcome")
     if not isinstance(outcome, dict):
-        return TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
-    return None if outcome.get("good") is True else TerminalRequestFailure(get_str(outcome, "sentence"))
+        raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
+    if outcome.get("good") is not True:
+        raise TerminalRequestFailure(get_str(outcome, "sentence"))
 
 
-def _send_terminal_change_request(
-    daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any]
-) -> dict[str, Any] | TerminalRequestFailure:
+def _send_terminal_change_request(daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any]) -> dict[str, Any]:
     """Send the daemon a request that changes an agent terminal (row). A successful response has the terminal's id."""
     response = _send_daemon_request(daemon, op, request)
-    if isinstance(response, TerminalRequestFailure) or get_str(response, "workspace_id"):
+    if get_str(response, "workspace_id"):
         return response
-    return TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
+    raise TerminalRequestFailure(wire.describe_unexpected_response(response), outcome_unknown=True)
 
 
 def _send_daemon_request(
-    daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any]
-) -> dict[str, Any] | TerminalRequestFailure:
+    daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any], *, only_reads: bool = False
+) -> dict[str, Any]:
     answer = wire.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
     if isinstance(answer, wire.NoResponse):
-        return TerminalRequestFailure(answer.reason, outcome_unknown=not answer.unsent)
+        raise TerminalRequestFailure(answer.reason, outcome_unknown=not (answer.unsent or only_reads))
     if answer.error_message:
-        return TerminalRequestFailure(
-            answer.error_message,
-            is_unknown_op=answer.is_unknown_op,
-            is_handle_taken=answer.error_code == "handle_in_use",
-        )
+        raise TerminalRequestFailure(answer.error_message, refusal=answer)
     return answer.payload

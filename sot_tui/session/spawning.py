@@ -21,7 +21,7 @@ from sot_tui.comm import letter_case, names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
 from sot_tui.session.handle_owners import AddressOwnerLookup, is_inbox_non_empty
-from sot_tui.session.rows import DaemonRequestSettings, DaemonTerminalInfo, TerminalRequestFailure
+from sot_tui.session.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.wire import links, topology
 
 if TYPE_CHECKING:
@@ -72,6 +72,10 @@ class TerminalCommandFailure(NamedTuple):
     """The undelivered task, so that it can be printed."""
 
 
+class _SpawnRefused(SotError):
+    """The request is refused before anything is changed. The message is shown as it is."""
+
+
 def spawn_agent(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
@@ -80,36 +84,31 @@ def spawn_agent(
     Raises UsageError if a timeout environment variable is invalid.
     """
     timeout = read_env_seconds(environ, START_TIMEOUT_VARIABLE, DEFAULT_START_SECS)
-    located = _locate_project(home, environ, context, request)
-    if isinstance(located, TerminalCommandFailure):
-        return located
-    project, request = located.project, request._replace(folder=located.subfolder)
-    snapshot = registry.read_registry(home)
-    if isinstance(snapshot, registry.RegistryReadFailed):
-        return TerminalCommandFailure("FAILED: the registry could not be read; nothing was spawned")
-    daemon = rows.find_daemon(home, environ, context, request.endpoint)
-    if isinstance(daemon, TerminalRequestFailure):
-        return _make_spawn_failure(daemon)
-    non_user_reason = user_check.explain_why_caller_is_not_user(home, environ, home.procs.pid())
-    with_arguments = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
-    if isinstance(with_arguments, TerminalCommandFailure):
-        return with_arguments
-    request, daemon = with_arguments
-    ended = addresses_of_ended_agents(home, environ, snapshot, project)
-    attempts_left = len(names.TIERS)  # a concurrent spawn may take a handle first
-    while True:
-        attempts_left -= 1
-        plan = _choose_address_and_label(
-            daemon, context, snapshot, AddressOwnerLookup(home, environ, project), request, ended
-        )
-        if not isinstance(plan, SpawnPlan):
-            return plan._replace(notes=daemon.notes)
-        created = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
-        if not attempts_left or not isinstance(created, TerminalRequestFailure) or not created.is_handle_taken:
-            break
-    if isinstance(created, TerminalRequestFailure):
-        return _make_spawn_failure(created, daemon.notes)
-    row_id, warnings = created
+    notes: tuple[str, ...] = ()
+    try:
+        located = _locate_project(home, environ, context, request)
+        project, request = located.project, request._replace(folder=located.subfolder)
+        snapshot = registry.read_registry(home)
+        if isinstance(snapshot, registry.RegistryReadFailed):
+            return TerminalCommandFailure("FAILED: the registry could not be read; nothing was spawned")
+        daemon = rows.find_daemon(home, environ, context, request.endpoint)
+        non_user_reason = user_check.explain_why_caller_is_not_user(home, environ, home.procs.pid())
+        request, daemon = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
+        notes, ended = daemon.notes, addresses_of_ended_agents(home, environ, snapshot, project)
+        for attempts_left in reversed(range(len(names.TIERS))):  # a concurrent spawn may take a handle first
+            owners = AddressOwnerLookup(home, environ, project)
+            plan = _choose_address_and_label(daemon, context, snapshot, owners, request, ended)
+            try:
+                row_id, warnings = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
+                break
+            except TerminalRequestFailure as failure:
+                if not (attempts_left and failure.is_handle_taken):
+                    raise
+    except TerminalRequestFailure as failure:
+        result = "whether a terminal was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
+        return TerminalCommandFailure(f"FAILED: {failure.message}; {result}", notes)
+    except _SpawnRefused as refusal:
+        return TerminalCommandFailure(refusal.message, notes)
     notes = (
         *daemon.notes,
         *(f"warning: {warning}" for warning in warnings),
@@ -141,11 +140,14 @@ def _deliver_task_when_agent_is_ready(
     if has_task and not non_user_reason:
         with suppress(SotError):  # queued early, so that Ctrl+C during the wait loses nothing; repeated below
             first_task.queue_task_as_prompt(daemon, row_id, request.task)
-    not_ready = rows.wait_until_terminal_ready(daemon, row_id, timeout)
     message = f"Spawned @{plan.handle} (terminal {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
-    if not_ready:
+    not_ready = False
+    try:
+        rows.wait_until_terminal_ready(daemon, row_id, timeout)
+    except TerminalRequestFailure as failure:
+        not_ready = True
         cleanup_hint = f"it is not removed: comm-despawn.sh @{plan.handle} does that"
-        message = f"FAILED: terminal {row_id} of @{plan.handle} was made, but {not_ready.reason}; {cleanup_hint}"
+        message = f"FAILED: terminal {row_id} of @{plan.handle} was made, but {failure.message}; {cleanup_hint}"
     try:
         if has_task and non_user_reason:
             first_task.send_task_as_mail(
@@ -171,8 +173,8 @@ def _resolve_agent_arguments(
     request: SpawnRequest,
     *,
     from_user: bool,
-) -> tuple[SpawnRequest, DaemonRequestSettings] | TerminalCommandFailure:
-    """Validate the extra arguments for a new agent. Return the updated request and daemon target, or a failure.
+) -> tuple[SpawnRequest, DaemonRequestSettings]:
+    """Validate the extra arguments for a new agent. Return the updated request and daemon target.
 
     If the user gave no arguments, those last used in this project are filled in, with a note for stderr.
     """
@@ -182,20 +184,16 @@ def _resolve_agent_arguments(
                 request.agent
             )
         except SotError as error:
-            return _make_spawn_failure(
-                TerminalRequestFailure(f"{error.message} (or end the command with -- for no arguments)")
-            )
+            raise TerminalRequestFailure(f"{error.message} (or end the command with -- for no arguments)") from error
         if remembered:
             note = f"note: using the remembered arguments {sanitize_line(' '.join(remembered))} (a bare -- clears them)"
             request, daemon = request._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
     if reason := arguments.find_agent_start_argument_error(
         catalog.get_agent_definition(request.agent), request.arguments or (), from_user=from_user
     ):
-        return _make_spawn_failure(TerminalRequestFailure(reason))
+        raise TerminalRequestFailure(reason)
     if request.arguments and not rows.supports_agent_arguments(daemon):
-        return _make_spawn_failure(
-            TerminalRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
-        )
+        raise TerminalRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
     return request, daemon
 
 
@@ -283,38 +281,31 @@ class _NewAgentProjectLocation(NamedTuple):
 
 def _locate_project(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
-) -> _NewAgentProjectLocation | TerminalCommandFailure:
+) -> _NewAgentProjectLocation:
     """Validate a spawn request and find its project, before anything is changed."""
-    refused = explain_why_cannot_start_or_stop("comm-spawn.sh", context)
-    if refused:
-        return TerminalCommandFailure(refused)
-    daemon = rows.find_daemon(home, environ, context, request.endpoint)
-    if isinstance(daemon, DaemonRequestSettings) and daemon.endpoint.startswith("ssh:"):
+    if refused := explain_why_cannot_start_or_stop("comm-spawn.sh", context):
+        raise _SpawnRefused(refused)
+    daemon = None
+    with suppress(TerminalRequestFailure):  # reported after the request's own mistakes
+        daemon = rows.find_daemon(home, environ, context, request.endpoint)
+    if daemon and daemon.endpoint.startswith("ssh:"):
         located = _locate_remote_project(daemon, environ, context, request.folder)
+    elif os.path.isdir(folder := os.path.realpath(request.folder)):
+        project = identity.find_project(home, {}, folder)
+        located = _NewAgentProjectLocation(project, resolve_folder_unless_project_root(project, request.folder))
     else:
-        located = _locate_local_project(home, request.folder)
-    if isinstance(located, TerminalCommandFailure):
-        return located
-    error = explain_invalid_terminal_label(request.label, located.project.repo)
-    return TerminalCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else located
-
-
-def _locate_local_project(home: CommHome, typed: str) -> _NewAgentProjectLocation | TerminalCommandFailure:
-    folder = os.path.realpath(typed)
-    if not os.path.isdir(folder):
-        return TerminalCommandFailure(f"comm-spawn.sh: {typed} is not a folder; nothing was spawned")
-    project = identity.find_project(home, {}, folder)
-    return _NewAgentProjectLocation(project, resolve_folder_unless_project_root(project, typed))
+        raise _SpawnRefused(f"comm-spawn.sh: {request.folder} is not a folder; nothing was spawned")
+    if error := explain_invalid_terminal_label(request.label, located.project.repo):
+        raise _SpawnRefused(f"comm-spawn.sh: {error}; say the task with --task")
+    return located
 
 
 def _locate_remote_project(
     daemon: DaemonRequestSettings, environ: Mapping[str, str], context: SessionIdentity, typed: str
-) -> _NewAgentProjectLocation | TerminalCommandFailure:
+) -> _NewAgentProjectLocation:
     """Ask the daemon on another machine to validate a folder and find its project. The local disk is not consulted."""
     folder = typed if typed.startswith("~") else os.path.abspath(typed)
     described = rows.query_project_for_folder(daemon, folder)
-    if isinstance(described, TerminalRequestFailure):
-        return _make_spawn_failure(described._replace(outcome_unknown=False))
     if described is None:  # a daemon that cannot be asked still judges the folder when it creates the row
         described = rows.RemoteProject(folder, os.path.basename(folder), "", daemon.home.path)
     is_linked = (
@@ -333,40 +324,29 @@ def _choose_address_and_label(
     owners: AddressOwnerLookup,
     request: SpawnRequest,
     ended: set[str],
-) -> SpawnPlan | TerminalCommandFailure:
+) -> SpawnPlan:
     """Choose a new agent terminal's address and label, or fail if they clash with other terminals or the registry."""
     project = owners.project
     host = rows.query_daemon_host_name(daemon)
-    if isinstance(host, TerminalRequestFailure):
-        return _make_spawn_failure(host._replace(outcome_unknown=False))
     existing_rows = rows.list_terminals(daemon)
-    if isinstance(existing_rows, TerminalRequestFailure):
-        return _make_spawn_failure(existing_rows._replace(outcome_unknown=False))
     existing = next((row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)}), None)
     if existing and existing.phase not in rows.ENDED_PHASES:
-        return TerminalCommandFailure(_format_duplicate_terminal_error(project, existing))
+        occupied = explain_occupied_folder(project.root, existing.label, existing.id, existing.handle)
+        raise _SpawnRefused(f"sot-tui spawn: {occupied}")
     if existing:
         existing_rows.remove(existing)
-        registry.remove_row_entries(
-            snapshot, existing.id, existing.handle, host
-        )  # only in our copy: the daemon is about to remove the row
+        # Only in our copy: the daemon is about to remove the row.
+        registry.remove_row_entries(snapshot, existing.id, existing.handle, host)
     raw_host = context.handle_host if host.lower() == context.host.lower() else host
     handle = request.name or owners.first_free_handle(
         snapshot, raw_host, exclude={context.name, *ended, *(row.handle for row in existing_rows)}
     )
     if error := explain_unavailable_handle(snapshot, owners, handle):
         hint = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
-        return TerminalCommandFailure(f"comm-spawn.sh: {error}. {hint}")
+        raise _SpawnRefused(f"comm-spawn.sh: {error}. {hint}")
     if any(row.handle == handle for row in existing_rows):
-        return TerminalCommandFailure(f"comm-spawn.sh: REFUSING: @{handle} {HANDLE_TAKEN_SUFFIX}; nothing was spawned")
-    return SpawnPlan(
-        project,
-        host,
-        request.label or project.repo,
-        handle,
-        request.folder,
-        bool(existing),
-    )
+        raise _SpawnRefused(f"comm-spawn.sh: REFUSING: @{handle} {HANDLE_TAKEN_SUFFIX}; nothing was spawned")
+    return SpawnPlan(project, host, request.label or project.repo, handle, request.folder, bool(existing))
 
 
 def _build_create_terminal_request(plan: SpawnPlan, request: SpawnRequest) -> dict[str, Any]:
@@ -384,10 +364,6 @@ def _build_create_terminal_request(plan: SpawnPlan, request: SpawnRequest) -> di
         **({"replace_ended": True} if plan.replaces_ended else {}),
         "boot": True,
     }
-
-
-def _format_duplicate_terminal_error(project: Project, row: DaemonTerminalInfo) -> str:
-    return f"sot-tui spawn: {explain_occupied_folder(project.root, row.label, row.id, row.handle)}"
 
 
 def explain_occupied_folder(root: str, label: str, row: str, handle: str) -> str:
@@ -440,8 +416,3 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
 
     written = registry.update_registry(home, add_entry_if_address_is_free, RegistryLockTimeout.RULED)
     return (*warnings, written.message) if isinstance(written, registry.RegistryWriteFailed) else warnings
-
-
-def _make_spawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
-    consequence = "whether a terminal was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
-    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

@@ -14,13 +14,13 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import running_senders, settings
+from sot_tui.notify.notifier_status import PhonePushStatus
 from sot_tui.notify.running_senders import PushSenderProcess, PushTopicMatch
 from sot_tui.notify.settings import PushTarget
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
-from sot_tui.setup.checks.notifier_checks import NotifierWithDifferentSettings
 from tests.notify.notifyd_process import Notifyd
-from tests.notify.test_standing import SOMEBODY, info, ran
+from tests.notify.test_standing import info, ran
 from tests.support.forking import preloaded
 from tests.support.screens.real_engine import put_entries
 
@@ -172,29 +172,9 @@ def test_record_when_it_is_none_or_of_one_that_is_gone_then_it_says_nothing(said
     assert all_here() == ()
 
 
-ENGINE = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
-
-
-@pytest.mark.parametrize(
-    ("found", "level", "step"),
-    [
-        (ENGINE, FindingLevel.WARN, "kill 7 && sot-tui"),
-        (ENGINE._replace(what="dashboard"), FindingLevel.WARN, "sot-tui"),
-        (
-            ENGINE._replace(managed=True),
-            FindingLevel.WARN,
-            "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service",
-        ),
-    ],
-)
-def test_pushes_when_one_is_unlike_this_environment_then_this_step(
-    found: NotifierWithDifferentSettings, level: FindingLevel, step: str
-) -> None:
-    (*_, last) = notifier_checks.assess_notifications(SOMEBODY._replace(mismatched=(found,)))
-    assert (last.level, last.step) == (level, step)
-
-
 def test_pushes_when_only_an_engine_has_a_sender_then_that_nothing_is_pushed_is_not_said() -> None:
-    first, second = notifier_checks.assess_notifications(SOMEBODY._replace(sender=False, mismatched=(ENGINE,)))
+    engine = PushSenderProcess(7, "daemon", PushTopicMatch.SOMEWHERE, "", managed=False)
+    status = PhonePushStatus(False, False, "/s", None, "", False, 0, None, (engine,))
+    first, second = notifier_checks.assess_notifications(status)
     assert first.fact == "off for programs started from this shell"
     assert (first.level, second.level, second.step) == (FindingLevel.OK, FindingLevel.OK, "")

@@ -24,20 +24,12 @@ from sot_tui.notify import (
 )
 from sot_tui.notify.decision_feed import LoggedPushDecision, PushOutcome
 from sot_tui.notify.decision_log import DecisionLogEntry
-from sot_tui.setup.checks import notifier_checks
-from sot_tui.setup.checks.finding import FindingLevel
-from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics
 from tests.notify.notifyd_process import ACCEPTED, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, base, settings, until
 
 if TYPE_CHECKING:
     from tests.notify.ntfy import ScriptedNtfy
-
-NOBODY = NotificationDiagnostics(
-    sender=False, disabled=False, served_by="", quiet_hours="", quiet_now=False, held=0, last="", last_failed=False
-)
-SOMEBODY = NOBODY._replace(sender=True)
 
 
 def ran(*words: str, **more: str) -> str:
@@ -208,28 +200,6 @@ def test_test_when_it_went_out_then_it_is_the_last_push(topic: ScriptedNtfy) -> 
 def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: str, short_tmp_path: Path) -> None:
     (short_tmp_path / "s.lock").write_text(words)
     assert server.read_socket_owner(get_current_comm_home(), str(short_tmp_path / "s")) is None
-
-
-@pytest.mark.parametrize(
-    ("found", "expected"),
-    [
-        (NOBODY._replace(disabled=True), [(FindingLevel.OK, "pushes", "")]),
-        (SOMEBODY, [(FindingLevel.OK, "pushes", "")]),
-        (
-            SOMEBODY._replace(last="not delivered at t", last_failed=True),
-            [(FindingLevel.WARN, "pushes", "sot-tui notify test")],
-        ),
-        (
-            NOBODY._replace(held=None),
-            [(FindingLevel.OK, "pushes", ""), (FindingLevel.WARN, "quiet hours", "sot-tui info")],
-        ),
-        (SOMEBODY._replace(held=3), [(FindingLevel.OK, "pushes", ""), (FindingLevel.OK, "quiet hours", "")]),
-    ],
-)
-def test_pushes_when_they_stand_so_then_this(
-    found: NotificationDiagnostics, expected: list[tuple[FindingLevel, str, str]]
-) -> None:
-    assert [(one.level, one.what, one.step) for one in notifier_checks.assess_notifications(found)] == expected
 
 
 def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:

@@ -40,17 +40,21 @@ def despawn_agent(
         return TerminalCommandFailure(refused)
     if isinstance(registry.read_registry(home), registry.RegistryReadFailed):
         return TerminalCommandFailure("FAILED: the registry could not be read; nothing was despawned")
-    daemon = rows.find_daemon(home, environ, context, endpoint)
-    if isinstance(daemon, TerminalRequestFailure):
-        return _make_despawn_failure(daemon)
-    existing_rows = rows.list_terminals(daemon)
-    row = _find_target_terminal(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
-    if isinstance(row, TerminalRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
-        row = _find_target_terminal(existing_rows, row_id)
-    ended = row if isinstance(row, TerminalRequestFailure) else rows.destroy_terminal(daemon, row.id)
-    if isinstance(row, TerminalRequestFailure) or isinstance(ended, TerminalRequestFailure):
-        assert isinstance(ended, TerminalRequestFailure)  # noqa: S101  (for the type checker)
-        return _make_despawn_failure(ended, daemon.notes)
+    notes: tuple[str, ...] = ()
+    try:
+        daemon = rows.find_daemon(home, environ, context, endpoint)
+        notes = daemon.notes
+        existing_rows = rows.list_terminals(daemon)
+        try:
+            row = _find_target_terminal(existing_rows, target)
+        except TerminalRequestFailure:
+            if not (row_id := listed_row()):
+                raise
+            row = _find_target_terminal(existing_rows, row_id)
+        rows.destroy_terminal(daemon, row.id)
+    except TerminalRequestFailure as failure:
+        result = "whether the terminal has ended is not known" if failure.outcome_unknown else "nothing was despawned"
+        return TerminalCommandFailure(f"FAILED: {failure.message}; {result}", notes)
     description = f"@{row.handle} (terminal {row.id})" if row.handle else f"terminal {row.id}"
     # Remove anything that the daemon's own pruning left behind.
     written = registry.update_registry(
@@ -63,9 +67,7 @@ def despawn_agent(
     return TerminalCommandSuccess(f"Despawned {description}.", daemon.notes)
 
 
-def _find_target_terminal(
-    existing_rows: list[DaemonTerminalInfo], target: str
-) -> DaemonTerminalInfo | TerminalRequestFailure:
+def _find_target_terminal(existing_rows: list[DaemonTerminalInfo], target: str) -> DaemonTerminalInfo:
     """Find the one agent terminal (row) that `target` names: by address, then by id, then by slug or label."""
     handle = user_input.parse_handle(target)
     matches = [row for row in existing_rows if row.handle == handle]
@@ -78,11 +80,6 @@ def _find_target_terminal(
         return matches[0]
     if matches:
         listing = ", ".join(f"{row.id} ({row.root})" for row in matches)
-        return TerminalRequestFailure(f"more than one terminal is meant by '{target}': {listing}")
+        raise TerminalRequestFailure(f"more than one terminal is meant by '{target}': {listing}")
     hint = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
-    return TerminalRequestFailure(f"no agent started here is called {target}{hint}")
-
-
-def _make_despawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
-    consequence = "whether the terminal has ended is not known" if failure.outcome_unknown else "nothing was despawned"
-    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
+    raise TerminalRequestFailure(f"no agent started here is called {target}{hint}")

@@ -42,20 +42,19 @@ def run_in_probe_shell(
     handle = f"probe-{name}-{names.build_handle_host_suffix(context.handle_host)}"
     if not names.is_file_safe_handle(handle):
         return TerminalCommandFailure(f"comm-probe.sh: {names.format_invalid_handle_error(handle)}")
-    daemon = rows.find_daemon(home, environ, context, endpoint)
-    if isinstance(daemon, TerminalRequestFailure):
-        return _make_probe_failure(daemon)
-    row = _find_or_create_probe_terminal(home, daemon, handle)
-    not_ready = row if isinstance(row, TerminalRequestFailure) else rows.wait_until_terminal_ready(daemon, row, timeout)
-    if isinstance(row, TerminalRequestFailure) or not_ready is not None:
-        return _make_probe_failure(not_ready or TerminalRequestFailure(""), daemon.notes)
-    message = f"Probe terminal {row} (@{handle}) at {get_probe_shell_working_folder(home, handle)}."
-    if not line:
-        return TerminalCommandSuccess(message, daemon.notes)
-    typed = rows.type_line_into_terminal(daemon, row, line, ORIGIN)
-    if isinstance(typed, TerminalRequestFailure):
-        return _make_probe_failure(typed, daemon.notes)
-    return TerminalCommandSuccess(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
+    notes: tuple[str, ...] = ()
+    try:
+        daemon = rows.find_daemon(home, environ, context, endpoint)
+        notes = daemon.notes
+        row = _find_or_create_probe_terminal(home, daemon, handle)
+        rows.wait_until_terminal_ready(daemon, row, timeout)
+        message = f"Probe terminal {row} (@{handle}) at {get_probe_shell_working_folder(home, handle)}."
+        if line:
+            message += f" Typed; Enter: {rows.type_line_into_terminal(daemon, row, line, ORIGIN) or 'unknown'}."
+    except TerminalRequestFailure as failure:
+        consequence = "what came of it is not known" if failure.outcome_unknown else "nothing was typed"
+        return TerminalCommandFailure(f"FAILED: {failure.message}; {consequence}", notes)
+    return TerminalCommandSuccess(message, notes)
 
 
 def get_probe_shell_working_folder(home: CommHome, handle: str) -> str:
@@ -63,13 +62,9 @@ def get_probe_shell_working_folder(home: CommHome, handle: str) -> str:
     return f"{home.path}/probe/{handle}"
 
 
-def _find_or_create_probe_terminal(
-    home: CommHome, daemon: DaemonRequestSettings, handle: str
-) -> str | TerminalRequestFailure:
+def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonRequestSettings, handle: str) -> str:
     """Return the id of the terminal (row) that runs a scratch shell (probe), creating it if needed."""
     existing_rows = rows.list_terminals(daemon)
-    if isinstance(existing_rows, TerminalRequestFailure):
-        return existing_rows._replace(outcome_unknown=False)
     folder = get_probe_shell_working_folder(home, handle)
     real = os.path.realpath(folder)
     row_id = next((row.id for row in existing_rows if os.path.realpath(row.root) == real), "")
@@ -80,7 +75,7 @@ def _find_or_create_probe_terminal(
             with suppress(FileExistsError):
                 home.disk.mkdir(path)
     except OSError as error:
-        return TerminalRequestFailure(f"{folder} could not be made: {error.strerror}")
+        raise TerminalRequestFailure(f"{folder} could not be made: {error.strerror}") from error
     request: dict[str, Any] = {
         "label": handle,
         "project_root": folder,
@@ -90,10 +85,4 @@ def _find_or_create_probe_terminal(
         "task": "",
         "boot": True,
     }
-    created = rows.create_terminal(daemon, request)
-    return created if isinstance(created, TerminalRequestFailure) else created[0]
-
-
-def _make_probe_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
-    consequence = "what came of it is not known" if failure.outcome_unknown else "nothing was typed"
-    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
+    return rows.create_terminal(daemon, request)[0]

@@ -14,7 +14,7 @@ from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import settings as notifier
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, quote_for_shell
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
@@ -50,9 +50,7 @@ def prepend_permission_findings(
         more = f" (and {len(owned_by_root) - 1} more)" if len(owned_by_root) > 1 else ""
         fact = f"{owned_by_root[0]}{more} belongs to root, probably after a command that was run with sudo"
         step = f"sudo chown -hR {os.geteuid()}:{os.getegid()} {' '.join(map(quote_for_shell, owned_by_root))}"
-        return _prepend_root_cause_finding(
-            DoctorFinding(FindingLevel.FAULT, "owner", fact, step), findings, owned_by_root
-        )
+        return _prepend_root_cause_finding(fault("owner", fact, step), findings, owned_by_root)
     if read_only := {name: path for name, path in folders.items() if _is_read_only(path)}:
         fact = (
             f"cannot write to {', '.join(read_only.values())}; choose a writable place and set it in your shell profile"

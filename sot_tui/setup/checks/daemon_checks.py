@@ -10,7 +10,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import mounts
 from sot_tui.setup import probes, services
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, name_process, quote_for_shell
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, name_process, ok, quote_for_shell, warn
 from sot_tui.setup.services import ServiceFileState as ServiceState
 from sot_tui.wire import client as wire, daemon_lock, endpoints, topology, versions
 from sot_tui.wire.endpoints import SshEndpoint
@@ -50,7 +50,7 @@ def check_daemon(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     findings.append(assess_daemon(local.endpoint, local.warnings, ping_error, pid))
     if not local.endpoint and os.path.exists(paths.away_marker_path(os.environ)):
         fact = "you are away, but no background service runs, so no request reaches your phone with buttons"
-        findings.append(DoctorFinding(FindingLevel.WARN, "away", fact, "sotd run"))
+        findings.append(warn("away", fact, "sotd run"))
     if not ping_error:
         findings += assess_daemon_version(
             versions.query_engine_version(home, os.environ, host, local.endpoint), about.get_package_version()
@@ -114,16 +114,14 @@ def assess_hosts_file(
     """Report whether `hosts.toml` is valid and lists this machine. Both are needed to message other machines."""
     what, edit = "topology", f"${{EDITOR:-vi}} {quote_for_shell(path)}"
     if isinstance(machines, NoRouteToMachine):
-        return (DoctorFinding(FindingLevel.FAULT, what, machines.reason, edit),)
+        return (fault(what, machines.reason, edit),)
     role_name = describe_topology_role(host, machines)
     if not role_name:
-        return (DoctorFinding(FindingLevel.FAULT, what, f"{path} does not list this machine, {host}", edit),)
+        return (fault(what, f"{path} does not list this machine, {host}", edit),)
     warnings = () if machines is None else machines.warnings
-    warned = (DoctorFinding(FindingLevel.WARN, what, f"{path}: {warning}", edit) for warning in warnings)
+    warned = (warn(what, f"{path}: {warning}", edit) for warning in warnings)
     return (
-        DoctorFinding(
-            FindingLevel.OK, what, f"this machine is {format_machine_role(role_name)}", quiet=machines is None
-        ),
+        ok(what, f"this machine is {format_machine_role(role_name)}", quiet=machines is None),
         *warned,
     )
 
@@ -136,35 +134,29 @@ def assess_daemon(
     `ping_error` is why a listening daemon did not answer, and `pid` is the process that holds the daemon lock.
     """
     if notes:
-        return DoctorFinding(FindingLevel.FAULT, "daemon", notes[0], "unset SOT_SPAWN_ENDPOINT")
+        return fault("daemon", notes[0], "unset SOT_SPAWN_ENDPOINT")
     if ping_error and ping_error.hello_refused:  # its message already says what to change
-        return DoctorFinding(
-            FindingLevel.WARN, "daemon", f"{endpoint} refuses this client: {ping_error.reason}", "sot-tui info"
-        )
+        return warn("daemon", f"{endpoint} refuses this client: {ping_error.reason}", "sot-tui info")
     if ping_error and ping_error.other_user:
-        return DoctorFinding(
-            FindingLevel.FAULT, "daemon", ping_error.reason, f"ls -l {quote_for_shell(endpoint.removeprefix('unix:'))}"
-        )
+        return fault("daemon", ping_error.reason, f"ls -l {quote_for_shell(endpoint.removeprefix('unix:'))}")
     if ping_error:  # a stopped process handles SIGTERM only after SIGCONT
         step = f"kill -CONT {pid}; kill {pid}" if pid else "pgrep -af 'sotd|sot-tui'"
-        return DoctorFinding(FindingLevel.FAULT, "daemon", f"{endpoint} does not answer: {ping_error.reason}", step)
+        return fault("daemon", f"{endpoint} does not answer: {ping_error.reason}", step)
     if endpoint:
-        return DoctorFinding(FindingLevel.OK, "daemon", f"running at {endpoint}")
-    return DoctorFinding(FindingLevel.OK, "daemon", "not running; it starts when you open the dashboard")
+        return ok("daemon", f"running at {endpoint}")
+    return ok("daemon", "not running; it starts when you open the dashboard")
 
 
 def report_machine_was_renamed(kept: str, now: str, path: str) -> tuple[DoctorFinding, ...]:
     """Explain why a renamed machine still uses its earlier host name."""
     fact = f"this machine is now called {now} and its agents keep {kept}; to switch, delete {path} and restart"
-    return (DoctorFinding(FindingLevel.OK, "host name", fact),) if kept != now else ()
+    return (ok("host name", fact),) if kept != now else ()
 
 
 def assess_daemon_version(running: str, installed: str) -> tuple[DoctorFinding, ...]:
     """Warn if the running daemon is not the installed version."""
     fact = f"version {running} is still running, and {installed} is installed"
-    return (
-        (DoctorFinding(FindingLevel.WARN, "upgrade", fact, versions.RESTART),) if running not in {"", installed} else ()
-    )
+    return (warn("upgrade", fact, versions.RESTART),) if running not in {"", installed} else ()
 
 
 def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> DoctorFinding:
@@ -174,14 +166,12 @@ def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", 
     empty. It holds the local path to which ssh should forward the hub's socket, if nothing exists at that path.
     """
     if notes:
-        return DoctorFinding(FindingLevel.WARN, "relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
+        return warn("relay", notes[0], "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT")
     if missing:
         fact = f"{endpoint} does not exist: the socket of {hub} is not forwarded to this machine"
         to = f"{quote_for_shell(missing)}:$(ssh -- {quote_for_shell(hub)} sotd session-socket-path sot)"
-        return DoctorFinding(FindingLevel.FAULT, "relay", fact, f"ssh -f -N -L {to} -- {quote_for_shell(hub)}")
-    return DoctorFinding(
-        FindingLevel.OK, "relay", endpoint or "this machine is the hub, and its background service is not running"
-    )
+        return fault("relay", fact, f"ssh -f -N -L {to} -- {quote_for_shell(hub)}")
+    return ok("relay", endpoint or "this machine is the hub, and its background service is not running")
 
 
 def assess_machine_links(
@@ -197,11 +187,11 @@ def assess_machine_links(
     """
     what = "link" if concern.hub else "links"
     if error:
-        return (DoctorFinding(FindingLevel.WARN, what, f"state unknown: {error}", f"tail {quote_for_shell(log)}"),)
+        return (warn(what, f"state unknown: {error}", f"tail {quote_for_shell(log)}"),)
     if standing is None:
         route = f"from {concern.hub} to agents here" if concern.hub else "to agents on other machines"
         fact = f"the background service is not running, so no messages get {route}"
-        return (DoctorFinding(FindingLevel.WARN, what, fact, "sotd run"),)
+        return (warn(what, fact, "sotd run"),)
     return (_assess_link_to_hub(concern.hub, standing, host),) if concern.hub else (_assess_incoming_links(standing),)
 
 
@@ -209,7 +199,7 @@ def report_unwritable_inboxes(path: str, mount: Mount | None) -> DoctorFinding:
     """Report that the inboxes may not be on a local disk, so the daemon refuses messages from other machines."""
     kind = mount.fs_type if mount is not None else "an unknown file system"
     fact = f"{path} is on {kind}, which may not be a local disk, so messages from the hub are refused"
-    return DoctorFinding(FindingLevel.FAULT, "link", fact, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
+    return fault("link", fact, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
 
 
 def _assess_link_to_hub(hub: str, standing: LinkStatus, host: tuple[str, int]) -> DoctorFinding:
@@ -221,32 +211,27 @@ def _assess_link_to_hub(hub: str, standing: LinkStatus, host: tuple[str, int]) -
         started_with = f"the {name_process(what or 'daemon')} was started with {old_hub}"
         fact = f"the hub is now {hub}, but {started_with}: {restart_hint}"
         step = "sot-tui" if what == "dashboard" else f"kill {pid} && sot-tui" if pid else "sot-tui service status"
-        return DoctorFinding(FindingLevel.FAULT, "link", fact, step)
+        return fault("link", fact, step)
     if standing.up:
-        return DoctorFinding(FindingLevel.OK, "link", f"connected to {hub} for {age}")
+        return ok("link", f"connected to {hub} for {age}")
     if not standing.why:
-        return DoctorFinding(FindingLevel.WARN, "link", f"connecting to {hub}", "sot-tui doctor")
+        return warn("link", f"connecting to {hub}", "sot-tui doctor")
     retry = f"next try in {standing.next_try_s} s" if standing.next_try_s else "trying again now"
     fact = f"disconnected from {hub} for {age}: {standing.why}; {retry}"
     if standing.why.startswith(wire.HELLO_REFUSED):
-        return DoctorFinding(FindingLevel.FAULT, "link", fact, f"ssh -- {quote_for_shell(hub)} sot-tui doctor")
+        return fault("link", fact, f"ssh -- {quote_for_shell(hub)} sot-tui doctor")
     target, bridge = wire.build_ssh_bridge_command(SshEndpoint(hub, ""), shared=())[-2:]
-    return DoctorFinding(
-        FindingLevel.FAULT,
-        "link",
-        fact,
-        f"ssh -o BatchMode=yes -- {quote_for_shell(target)} {quote_for_shell(f'{bridge} </dev/null')}",
+    return fault(
+        "link", fact, f"ssh -o BatchMode=yes -- {quote_for_shell(target)} {quote_for_shell(f'{bridge} </dev/null')}"
     )
 
 
 def _assess_incoming_links(standing: LinkStatus) -> DoctorFinding:
     linked = f"linked: {', '.join(standing.linked) or 'none'}"
     if not standing.missing:
-        return DoctorFinding(FindingLevel.OK, "links", linked)
+        return ok("links", linked)
     fact = f"not linked: {', '.join(standing.missing)}; {linked}"
-    return DoctorFinding(
-        FindingLevel.WARN, "links", fact, f"ssh -- {quote_for_shell(standing.missing[0])} sot-tui doctor"
-    )
+    return warn("links", fact, f"ssh -- {quote_for_shell(standing.missing[0])} sot-tui doctor")
 
 
 class ServiceDiagnostics(NamedTuple):
@@ -274,13 +259,13 @@ def assess_daemon_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...
     """
     what = "service"
     if facts.error:
-        return (DoctorFinding(FindingLevel.WARN, what, facts.error, f"ls -l {quote_for_shell(facts.path)}"),)
+        return (warn(what, facts.error, f"ls -l {quote_for_shell(facts.path)}"),)
     if facts.state is ServiceState.MISSING:
         fact = (
             "none is installed: the dashboard acts as the background service, "
             "and starts `sotd run` if you quit while agents run"
         )
-        return (DoctorFinding(FindingLevel.OK, what, fact, quiet=True),)
+        return (ok(what, fact, quiet=True),)
     by_hand = facts.state in {ServiceState.FOREIGN, ServiceState.CHANGED}
     install = f"sot-tui service install{' --force' if by_hand else ''}"
     findings = [
@@ -293,23 +278,17 @@ def assess_daemon_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...
         for setting in facts.missing_settings
     ]
     if facts.state is ServiceState.OLDER:
-        findings.append(DoctorFinding(FindingLevel.WARN, what, f"{facts.path} is {facts.state.value}", install))
+        findings.append(warn(what, f"{facts.path} is {facts.state.value}", install))
     if not findings:
         pushes = f"; its background service {facts.sender}" if facts.sender else ""
-        findings.append(
-            DoctorFinding(FindingLevel.OK, what, f"{facts.path}{', enabled' if facts.enabled else ''}{pushes}")
-        )
+        findings.append(ok(what, f"{facts.path}{', enabled' if facts.enabled else ''}{pushes}"))
     if facts.omitted_secrets:
-        findings.append(DoctorFinding(FindingLevel.WARN, what, facts.omitted_secrets, "sot-tui service install"))
+        findings.append(warn(what, facts.omitted_secrets, "sot-tui service install"))
     if facts.lingers is False:
         fact = "linger is off, so the background service and its agents end at your last logout"
-        findings.append(DoctorFinding(FindingLevel.WARN, "linger", fact, "loginctl enable-linger"))
+        findings.append(warn("linger", fact, "loginctl enable-linger"))
     elif facts.lingers:
-        findings.append(
-            DoctorFinding(
-                FindingLevel.OK, "linger", "linger is on, so the background service keeps running after you log out"
-            )
-        )
+        findings.append(ok("linger", "linger is on, so the background service keeps running after you log out"))
     return tuple(findings)
 
 

@@ -40,6 +40,18 @@ class DoctorFinding(NamedTuple):
     """Listed only in `--json`: the feature is not in use, or the finding adds nothing for the user."""
 
 
+def ok(what: str, fact: str, step: str = "", *, quiet: bool = False) -> DoctorFinding:
+    return DoctorFinding(FindingLevel.OK, what, fact, step, quiet)
+
+
+def warn(what: str, fact: str, step: str = "", *, quiet: bool = False) -> DoctorFinding:
+    return DoctorFinding(FindingLevel.WARN, what, fact, step, quiet)
+
+
+def fault(what: str, fact: str, step: str = "") -> DoctorFinding:
+    return DoctorFinding(FindingLevel.FAULT, what, fact, step)
+
+
 class DoctorCheckInputs(NamedTuple):
     """The inputs of every `doctor` check: the message folder (comm home), the settings and the host name."""
 
@@ -84,13 +96,9 @@ def quote_for_shell(text: str) -> str:
         return shlex.quote(text)
     escaped = (
         f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte)
-        for byte in _encode_path_as_bytes(text)
+        for byte in os.fsencode(text.encode("utf-8", "surrogateescape"))
     )
     return "$'" + "".join(escaped) + "'"
-
-
-def _encode_path_as_bytes(text: str) -> bytes:
-    return os.fsencode(text.encode("utf-8", "surrogateescape"))
 
 
 def report_broken_symlink(what: str, path: str, link: str) -> DoctorFinding:
@@ -99,7 +107,7 @@ def report_broken_symlink(what: str, path: str, link: str) -> DoctorFinding:
     Removing the link is suggested only if it is `path` itself. A parent may just point to an unmounted disk.
     """
     step = f"rm {quote_for_shell(link)}" if link == path else f"ls -l {quote_for_shell(link)}"
-    return DoctorFinding(FindingLevel.FAULT, what, f"{link} is a broken link", step)
+    return fault(what, f"{link} is a broken link", step)
 
 
 def name_process(kind: str) -> str:

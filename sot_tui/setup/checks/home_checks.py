@@ -29,8 +29,11 @@ from sot_tui.setup.checks.finding import (
     FreeSpace,
     PathReadError,
     PathStatResult,
+    fault,
+    ok,
     quote_for_shell,
     report_broken_symlink,
+    warn,
 )
 from sot_tui.wire import topology
 
@@ -88,112 +91,80 @@ def assess_home_folder(path: str, info: PathStatResult, uid: int, *, anothers: b
     if info.broken_symlink:
         return report_broken_symlink(what, path, info.broken_symlink)
     if info.error:
-        return DoctorFinding(FindingLevel.FAULT, what, f"{path} cannot be read: {info.error}", f"ls -ld {quoted}")
+        return fault(what, f"{path} cannot be read: {info.error}", f"ls -ld {quoted}")
     if info.mode is None:
-        return DoctorFinding(
-            FindingLevel.WARN, what, f"{path} does not exist yet; it is created when needed", JOIN, quiet=True
-        )
+        return warn(what, f"{path} does not exist yet; it is created when needed", JOIN, quiet=True)
     if not stat.S_ISDIR(info.mode):
-        return DoctorFinding(
-            FindingLevel.FAULT, what, f"{path} is not a folder", f"mv {quoted} {quote_for_shell(path + '.aside')}"
-        )
+        return fault(what, f"{path} is not a folder", f"mv {quoted} {quote_for_shell(path + '.aside')}")
     if info.owner != uid:
         fact = f"{path} belongs to another account (uid {info.owner})"
-        return DoctorFinding(FindingLevel.FAULT, what, fact, "unset SOT_COMM_HOME")
+        return fault(what, fact, "unset SOT_COMM_HOME")
     mode = stat.S_IMODE(info.mode)
     if mode & FOLDER_MODE != FOLDER_MODE:
-        return DoctorFinding(
-            FindingLevel.FAULT, what, f"{path} is {mode:04o}, so you cannot use it", f"chmod 700 {quoted}"
-        )
+        return fault(what, f"{path} is {mode:04o}, so you cannot use it", f"chmod 700 {quoted}")
     if mode != FOLDER_MODE and anothers:
-        return DoctorFinding(
-            FindingLevel.FAULT,
-            what,
-            f"{path} cannot be used for messages: it contains unrelated files",
-            "unset SOT_COMM_HOME",
-        )
+        return fault(what, f"{path} cannot be used for messages: it contains unrelated files", "unset SOT_COMM_HOME")
     if mode != FOLDER_MODE:
-        return DoctorFinding(
-            FindingLevel.FAULT, what, f"{path} is {mode:04o}, open to others", f"chmod -R go-rwx {quoted}"
-        )
-    return DoctorFinding(FindingLevel.OK, what, f"{path} ({mode:04o}, yours)")
+        return fault(what, f"{path} is {mode:04o}, open to others", f"chmod -R go-rwx {quoted}")
+    return ok(what, f"{path} ({mode:04o}, yours)")
 
 
 def assess_permissions(home: CommHome, open_entries: Sequence[str]) -> DoctorFinding:
     """Warn about files in the message folder that are open to other users, although the folder itself is private."""
     if not open_entries:
-        return DoctorFinding(FindingLevel.OK, "modes", "every entry is closed to others")
+        return ok("modes", "every entry is closed to others")
     top_level = sorted({name.partition("/")[0] for name in open_entries})
     more = f" and {len(open_entries) - 1} more" if len(open_entries) > 1 else ""
     are = "are" if more else "is"
     fact = f"{open_entries[0]}{more} {are} open to others, although {home.path} is private"
     paths = " ".join(quote_for_shell(f"{home.path}/{name}") for name in top_level)
-    return DoctorFinding(FindingLevel.WARN, "modes", fact, f"chmod -R go-rwx {paths}")
+    return warn("modes", fact, f"chmod -R go-rwx {paths}")
 
 
 def assess_home_file_system(path: str, mount: Mount | None, *, linux: bool) -> DoctorFinding:
     """Report whether the message folder's file system is writable and has locks that work across machines."""
     if mount is None:
         if not linux:
-            return DoctorFinding(FindingLevel.OK, "mount", "not reported by this system")
-        return DoctorFinding(
-            FindingLevel.WARN, "mount", f"cannot tell which file system {path} is on", "cat /proc/self/mountinfo"
-        )
+            return ok("mount", "not reported by this system")
+        return warn("mount", f"cannot tell which file system {path} is on", "cat /proc/self/mountinfo")
     description = f"{mount.fs_type}, {mount.source} mounted on {mount.point}"
     if "ro" in mount.options:
-        return DoctorFinding(
-            FindingLevel.FAULT, "mount", f"{description}, read-only", f"findmnt --target {quote_for_shell(path)}"
-        )
+        return fault("mount", f"{description}, read-only", f"findmnt --target {quote_for_shell(path)}")
     if mount.fs_type in NFS_TYPES and not mounts.has_server_side_locks(mount):
         why = next((option for option in mount.options if option.startswith("local_lock=")), "NFS before version 4")
         why = "NFS before version 4" if why == "local_lock=none" else why
         fact = f"{description}: its locks do not work across machines ({why}), so other machines send through the hub"
-        return DoctorFinding(FindingLevel.WARN, "mount", fact, f"findmnt --target {quote_for_shell(path)} -o OPTIONS")
-    return DoctorFinding(FindingLevel.OK, "mount", description)
+        return warn("mount", fact, f"findmnt --target {quote_for_shell(path)} -o OPTIONS")
+    return ok("mount", description)
 
 
 def assess_free_space(path: str, space: FreeSpace | PathReadError, what: str = "room") -> DoctorFinding:
     """Report the free space and inodes. On a full file system, agents cannot register or send messages."""
     if isinstance(space, PathReadError):
-        return DoctorFinding(
-            FindingLevel.WARN, what, f"cannot read the free space of {path}: {space.why}", f"df {quote_for_shell(path)}"
-        )
+        return warn(what, f"cannot read the free space of {path}: {space.why}", f"df {quote_for_shell(path)}")
     if space.free_inodes == 0:
-        return DoctorFinding(
-            FindingLevel.FAULT,
-            what,
-            f"no file can be created in {path}: no inodes are left",
-            f"df -i {quote_for_shell(path)}",
-        )
+        return fault(what, f"no file can be created in {path}: no inodes are left", f"df -i {quote_for_shell(path)}")
     if space.free_bytes == 0:
-        return DoctorFinding(
-            FindingLevel.FAULT, what, f"the file system of {path} is full", f"df -h {quote_for_shell(path)}"
-        )
+        return fault(what, f"the file system of {path} is full", f"df -h {quote_for_shell(path)}")
     if space.free_bytes < LOW_SPACE_BYTES:
         fact = f"only {space.free_bytes >> 10} KiB are left for {path}"
-        return DoctorFinding(FindingLevel.WARN, what, fact, f"df -h {quote_for_shell(path)}")
-    return DoctorFinding(FindingLevel.OK, what, f"{space.free_bytes >> 20} MiB are left")
+        return warn(what, fact, f"df -h {quote_for_shell(path)}")
+    return ok(what, f"{space.free_bytes >> 20} MiB are left")
 
 
 def assess_stale_lock_detection(me: ProcessRecord, mount: Mount | None, *, fresh: bool) -> DoctorFinding:
     """Report whether this machine can prove that a lock holder has died. If not, stale locks are never cleared."""
     what = "proof of death"
     if me.has_all_identity_fields:
-        return DoctorFinding(
-            FindingLevel.OK, what, "this machine can tell when a lock's holder has died, and clears the lock"
-        )
+        return ok(what, "this machine can tell when a lock's holder has died, and clears the lock")
     problem = "this machine cannot tell when a lock's holder has died, so its lock is not cleared"
     if not fresh:
         kind = mount.fs_type if mount else "this file system"
         cause = f"reads on {kind} may be out of date"
-        return DoctorFinding(
-            FindingLevel.WARN, what, f"{problem}: {cause}", "export SOT_COMM_HOME=/a/folder/on/a/local/disk"
-        )
+        return warn(what, f"{problem}: {cause}", "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
     if me.machine == UNREADABLE_FIELD:
-        return DoctorFinding(FindingLevel.WARN, what, f"{problem}: this machine has no id", _CREATE_MACHINE_ID)
-    return DoctorFinding(
-        FindingLevel.WARN, what, f"{problem}: /proc does not identify this process", "ls -l /proc/self"
-    )
+        return warn(what, f"{problem}: this machine has no id", _CREATE_MACHINE_ID)
+    return warn(what, f"{problem}: /proc does not identify this process", "ls -l /proc/self")
 
 
 def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, dangling: str = "") -> DoctorFinding:
@@ -203,20 +174,16 @@ def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, 
     """
     if isinstance(snapshot, Registry):
         handles = len(snapshot.entries_by_handle)
-        return DoctorFinding(
-            FindingLevel.OK, "registry", f"readable, and lists {handles} agent{'' if handles == 1 else 's'}"
-        )
+        return ok("registry", f"readable, and lists {handles} agent{'' if handles == 1 else 's'}")
     if snapshot.missing and dangling:
         return report_broken_symlink("registry", home.registry_path, dangling)
     if snapshot.missing:
-        return DoctorFinding(
-            FindingLevel.WARN, "registry", "does not exist yet; it is created when needed", JOIN, quiet=True
-        )
+        return warn("registry", "does not exist yet; it is created when needed", JOIN, quiet=True)
     fact = f"could not be read: {snapshot.why}"
     step = _suggest_fix_for_read_error(home.registry_path, PathReadError(snapshot.why, snapshot.errno))
     if snapshot.errno in _INVALID_FILE_ERRNOS:
         fact += "; if you move it away, the next command creates an empty one"
-    return DoctorFinding(FindingLevel.FAULT, "registry", fact, step)
+    return fault("registry", fact, step)
 
 
 def _suggest_fix_for_read_error(path: str, error: PathReadError) -> str:
@@ -231,37 +198,34 @@ def _suggest_fix_for_read_error(path: str, error: PathReadError) -> str:
 def assess_protocol_version(version: object) -> DoctorFinding:
     """Warn if the registry's protocol version differs from this client's."""
     if version == PROTOCOL_VERSION and not isinstance(version, bool):
-        return DoctorFinding(FindingLevel.OK, "protocol", f"v{PROTOCOL_VERSION} here and in the registry")
+        return ok("protocol", f"v{PROTOCOL_VERSION} here and in the registry")
     recorded = "names no version" if version is None else f"names v{version}"
     fact = f"the address book {recorded}, but this program uses v{PROTOCOL_VERSION}: update all machines"
-    return DoctorFinding(FindingLevel.WARN, "protocol", fact, "sot-tui --version")
+    return warn("protocol", fact, "sot-tui --version")
 
 
 def assess_registry_lock(path: str, inspection: RegistryLockSnapshot, *, here: bool) -> DoctorFinding:
     """Report the state of the registry lock. `here` is whether its holder is on this machine."""
     what = "registry lock"
     if inspection.state is LockFileState.FREE:
-        return DoctorFinding(FindingLevel.OK, what, "free")
+        return ok(what, "free")
     age = format_age(inspection.age_s)
     if inspection.record is None:
         fact = f"{inspection.state.value} for {age}: {inspection.verdict}. {inspection.recovery}"
-        return DoctorFinding(
-            FindingLevel.FAULT,
-            what,
-            fact,
-            f"{_REMOVE_LOCK_COMMANDS.get(inspection.state, _INSPECT_COMMAND)} {quote_for_shell(path)}",
+        return fault(
+            what, fact, f"{_REMOVE_LOCK_COMMANDS.get(inspection.state, _INSPECT_COMMAND)} {quote_for_shell(path)}"
         )
     who = f"held for {age} by {inspection.record.name} pid {inspection.record.pid}"
     if inspection.provable:
-        return DoctorFinding(FindingLevel.FAULT, what, f"{who}: {inspection.verdict}", CLEAR)
+        return fault(what, f"{who}: {inspection.verdict}", CLEAR)
     if inspection.age_s < STUCK_LOCK_SECS:
-        return DoctorFinding(FindingLevel.OK, what, f"{who}: a write is in progress")
+        return ok(what, f"{who}: a write is in progress")
     step = (
         f"ps -o pid,lstart,args -p {inspection.record.pid}"
         if here
         else f"ssh {quote_for_shell(inspection.record.name)} {CLEAR}"
     )
-    return DoctorFinding(FindingLevel.WARN, what, f"{who}: {inspection.verdict}. {inspection.recovery}", step)
+    return warn(what, f"{who}: {inspection.verdict}. {inspection.recovery}", step)
 
 
 def is_lock_holder_on_this_machine(inspection: RegistryLockSnapshot, me: ProcessRecord) -> bool:
@@ -283,31 +247,27 @@ def assess_delivery_without_daemon(
     """
     what = "filing mail"
     if own == NO_MANAGER:
-        return DoctorFinding(FindingLevel.FAULT, what, mounts.format_no_machine_id_error(home), _CREATE_MACHINE_ID)
+        return fault(what, mounts.format_no_machine_id_error(home), _CREATE_MACHINE_ID)
     if isinstance(record, str):
         fact = f"the inbox lock record at {home.lock_manager_file_path} could not be read: {record}"
-        return DoctorFinding(FindingLevel.FAULT, what, fact, f"ls -l {quote_for_shell(home.lock_manager_file_path)}")
+        return fault(what, fact, f"ls -l {quote_for_shell(home.lock_manager_file_path)}")
     if record is None and hub:
-        return DoctorFinding(
-            FindingLevel.WARN, what, "messages cannot be sent until you open the dashboard once", DASHBOARD
-        )
+        return warn(what, "messages cannot be sent until you open the dashboard once", DASHBOARD)
     if not hub and (record is None or record.manager != own):
         fact = (
             "this machine is not the hub and shares no file locks with "
             "it, so sending needs a running background service"
         )
-        return DoctorFinding(FindingLevel.WARN, what, fact, f"cat {quote_for_shell(home.lock_manager_file_path)}")
+        return warn(what, fact, f"cat {quote_for_shell(home.lock_manager_file_path)}")
     if record is not None and record.manager != own:
         if record.writer == home.procs.machine_id():
             fact = f"the inbox lock record names {record.manager}, from before a remount; the dashboard renews it"
-            return DoctorFinding(FindingLevel.WARN, what, fact, DASHBOARD)
+            return warn(what, fact, DASHBOARD)
         fact = mounts.format_foreign_lock_manager_error(home, record, own)
-        return DoctorFinding(FindingLevel.FAULT, what, fact, f"rm {quote_for_shell(home.lock_manager_file_path)}")
+        return fault(what, fact, f"rm {quote_for_shell(home.lock_manager_file_path)}")
     if not linux:
-        return DoctorFinding(
-            FindingLevel.WARN, what, f"{own}; on this system, sending needs a running background service", DASHBOARD
-        )
-    return DoctorFinding(FindingLevel.OK, what, f"works without a background service: {own}")
+        return warn(what, f"{own}; on this system, sending needs a running background service", DASHBOARD)
+    return ok(what, f"works without a background service: {own}")
 
 
 def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[DoctorFinding, ...]:
@@ -319,18 +279,18 @@ def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[Doct
         return ()
     path = home.cursor_path(handles[0])
     fact = f"{path} is damaged, so all messages to @{handles[0]} count as read"
-    return (DoctorFinding(FindingLevel.WARN, "cursors", fact, f"rm {quote_for_shell(path)}"),)
+    return (warn("cursors", fact, f"rm {quote_for_shell(path)}"),)
 
 
 def assess_inboxes(home: CommHome, unread: Sequence[tuple[str, PathReadError]]) -> DoctorFinding:
     """Report registered agents whose inbox cannot be read, so that it is not mistaken for an empty one."""
     what = "inboxes"
     if not unread:
-        return DoctorFinding(FindingLevel.OK, what, "all can be read")
+        return ok(what, "all can be read")
     handle, error = unread[0]
     more = f", and {len(unread) - 1} more" if len(unread) > 1 else ""
     fact = f"the inbox of @{handle} could not be read: {error.why}{more}"
-    return DoctorFinding(FindingLevel.FAULT, what, fact, _suggest_fix_for_read_error(home.inbox_path(handle), error))
+    return fault(what, fact, _suggest_fix_for_read_error(home.inbox_path(handle), error))
 
 
 def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFinding]:
@@ -363,7 +323,7 @@ def _report_shared_inboxes(home: CommHome, snapshot: Registry) -> list[DoctorFin
         for other in letter_case.find_handles_sharing_inbox(home, handle, snapshot.entries_by_handle):
             fact = f"@{handle} and @{other} read each other's messages, because this disk ignores letter case"
             step = f"sot-tui leave --name {quote_for_shell(other)}"
-            return [DoctorFinding(FindingLevel.FAULT, "letter case", fact, step)]
+            return [fault("letter case", fact, step)]
     return []
 
 
@@ -372,7 +332,7 @@ def _check_home_permissions(home: CommHome) -> DoctorFinding:
         return assess_permissions(home, find_non_private_paths(home))
     except OSError as error:
         fact = f"the files in {home.path} cannot be checked: {error.strerror}"
-        return DoctorFinding(FindingLevel.FAULT, "modes", fact, f"ls -la {quote_for_shell(home.path)}")
+        return fault("modes", fact, f"ls -la {quote_for_shell(home.path)}")
 
 
 def _read_inbox_lock_manager_record(home: CommHome) -> InboxLockManagerRecord | str | None:

@@ -17,7 +17,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import probes
-from sot_tui.setup.checks.finding import SETUP, DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import SETUP, DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -76,27 +76,22 @@ def _check_agent_installation(home: CommHome, table: AgentDefinition) -> list[Do
         )
     has_problem = any(finding.level is not FindingLevel.OK for finding in findings)
     abilities = table.doors if has_hooks else table.closed_doors
-    return [*findings, DoctorFinding(FindingLevel.OK, f"doors of {table.key}", abilities, quiet=has_problem)]
+    return [*findings, ok(f"doors of {table.key}", abilities, quiet=has_problem)]
 
 
 def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:
     """Report whether an agent's hooks are installed. Without them its sessions do not report their state."""
     what = f"hooks of {status.agent}"
     if not status.has_folder:
-        return DoctorFinding(
-            FindingLevel.OK,
-            what,
-            f"{status.agent} is not installed: there is no {os.path.dirname(status.path)}",
-            quiet=True,
-        )
+        return ok(what, f"{status.agent} is not installed: there is no {os.path.dirname(status.path)}", quiet=True)
     if status.error:
-        return DoctorFinding(FindingLevel.FAULT, what, status.error, f"${{EDITOR:-vi}} {quote_for_shell(status.path)}")
+        return fault(what, status.error, f"${{EDITOR:-vi}} {quote_for_shell(status.path)}")
     if not status.missing:
-        return DoctorFinding(FindingLevel.OK, what, f"installed in {status.path}", quiet=True)
+        return ok(what, f"installed in {status.path}", quiet=True)
     amount = "not" if status.missing == status.total else f"only {status.total - status.missing} of {status.total}"
     effect = BUILT_IN[status.agent].without_hooks if status.missing == status.total else "some of its events are missed"
     fact = f"{amount} installed in {status.path}, so in other terminals {effect}"
-    return DoctorFinding(FindingLevel.WARN, what, fact, SETUP)
+    return warn(what, fact, SETUP)
 
 
 def _check_sandbox_rules(table: AgentDefinition) -> list[DoctorFinding]:
@@ -104,7 +99,7 @@ def _check_sandbox_rules(table: AgentDefinition) -> list[DoctorFinding]:
     if not table.sandbox_rules or os.path.isfile(f"{table.config_folder(os.environ)}/{table.sandbox_rules}"):
         return []
     fact = "blocks the message commands, so it cannot send messages"
-    return [DoctorFinding(FindingLevel.WARN, f"sandbox of {table.key}", fact, SANDBOX_STEP)]
+    return [warn(f"sandbox of {table.key}", fact, SANDBOX_STEP)]
 
 
 def _check_account_hooks_and_skills(
@@ -115,7 +110,7 @@ def _check_account_hooks_and_skills(
     if not hooks.has_folder:
         return [finding]
     disabled = [
-        DoctorFinding(FindingLevel.WARN, finding.what, *blocker)
+        warn(finding.what, *blocker)
         for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
     ]
     if finding.level is not FindingLevel.OK:
@@ -129,9 +124,9 @@ def _check_account_hooks_and_skills(
             }
             if is_stale and name not in plugin.INSTALLED_FILES:  # the plugin has its own check
                 step = f"sot-tui hooks install --agent {hooks.agent}"
-                findings.append(DoctorFinding(FindingLevel.WARN, what, f"{path} is missing or out of date", step))
+                findings.append(warn(what, f"{path} is missing or out of date", step))
         except SotError as error:
-            findings.append(DoctorFinding(FindingLevel.WARN, what, error.message, f"ls -l {quote_for_shell(path)}"))
+            findings.append(warn(what, error.message, f"ls -l {quote_for_shell(path)}"))
     return findings
 
 
@@ -161,25 +156,20 @@ def check_agent_start_options(
     """Report the hooks, skills and plugins that an agent gets when sot-tui starts it, or why it cannot get them."""
     what, summary = f"{table.name} started here", start_options.get_hook_loading_options(table).summary
     if why := plugin.explain_why_plugin_is_unsupported(home, table, environ):
-        return [DoctorFinding(FindingLevel.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
+        return [warn(what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
     if why := plugin.explain_why_plugin_option_is_rejected(home, table, environ):
         fact = f"{why}, so it starts without the sot-tui plugins; where none is loaded, {_FALLBACK}"
         setting = start_options.get_hook_loading_options(table).plugins_forbidden
         policy_file, _ = plugin.find_admin_managed_setting(home, table, environ, setting)
         step = "ask your administrator to allow it" if policy_file else ""
-        return [DoctorFinding(FindingLevel.WARN, what, fact, step)]
-    return (
-        [DoctorFinding(FindingLevel.OK, what, f"gets {summary} from its start command", quiet=True)] if summary else []
-    )
+        return [warn(what, fact, step)]
+    return [ok(what, f"gets {summary} from its start command", quiet=True)] if summary else []
 
 
 def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list[DoctorFinding]:
     """Warn about running Claude Code sessions in which sot-tui's plugin is not connected to the engine."""
     step = "restart that agent; if it runs in another terminal, first run sot-tui setup"
-    return [
-        DoctorFinding(FindingLevel.WARN, "prompts", problem, step)
-        for problem in plugin_state.find_plugin_problems(home, environ)
-    ]
+    return [warn("prompts", problem, step) for problem in plugin_state.find_plugin_problems(home, environ)]
 
 
 def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
@@ -188,19 +178,11 @@ def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, h
         return []
     what, folder = f"plugin of {target.agent_key_and_account}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
     if plugin.is_installed_plugin_up_to_date(home, target.folder):
-        return [DoctorFinding(FindingLevel.OK, what, f"installed in {folder}", quiet=True)]
+        return [ok(what, f"installed in {folder}", quiet=True)]
     if plugin.is_plugin_installed(target.folder):
-        return [
-            DoctorFinding(
-                FindingLevel.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP
-            )
-        ]
+        return [warn(what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP)]
     if plugin.is_plugin_name_taken(target.folder):
-        return [
-            DoctorFinding(
-                FindingLevel.WARN, what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP
-            )
-        ]
+        return [warn(what, f"{folder} is your own, so the plugin cannot be installed; rename it", SETUP)]
     if not has_hooks:  # the warning about the hooks has the same fix
-        return [DoctorFinding(FindingLevel.OK, what, "comes with the hooks, which are missing too", SETUP, quiet=True)]
-    return [DoctorFinding(FindingLevel.WARN, what, "not installed, so in other terminals it cannot be prompted", SETUP)]
+        return [ok(what, "comes with the hooks, which are missing too", SETUP, quiet=True)]
+    return [warn(what, "not installed, so in other terminals it cannot be prompted", SETUP)]

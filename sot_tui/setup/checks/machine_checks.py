@@ -6,7 +6,7 @@ import os
 import stat
 from contextlib import suppress
 
-from sot_tui.base import paths, program
+from sot_tui.base import about, paths, program
 from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import BIN_VARIABLE, NAME
@@ -20,8 +20,11 @@ from sot_tui.setup.checks.finding import (
     DoctorFinding,
     FindingLevel,
     PathStatResult,
+    fault,
+    ok,
     quote_for_shell,
     report_broken_symlink,
+    warn,
 )
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 
@@ -61,7 +64,7 @@ def check_snooze_file_and_orphaned_data(subject: DoctorCheckInputs) -> list[Doct
     former = former_names.find_data_under_old_host_or_path(subject.home, os.environ, subject.host)
     return [
         *unreadable,
-        *(DoctorFinding(FindingLevel.WARN, former_names.FINDING_LABEL, *problem) for problem in former),
+        *(warn(former_names.FINDING_LABEL, *problem) for problem in former),
     ]
 
 
@@ -71,7 +74,7 @@ def check_scripts(home: CommHome) -> DoctorFinding:
     Missing scripts are not shown as a problem if an agent's hooks are missing too, because installing the hooks also
     installs the scripts.
     """
-    status = scripts.inspect_scripts(home, probes.get_release_version())
+    status = scripts.inspect_scripts(home, about.RELEASE)
     awaits_setup = status.state is ScriptsInstallState.MISSING and missing_steps.find_accounts_without_hooks(
         home, os.environ, notify=False
     )
@@ -106,14 +109,14 @@ def check_settings(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     for variable in probes.DURATION_VARIABLES:
         error = probes.find_env_variable_error(variable)
         if error:
-            findings.append(report_invalid_env_variable(error, variable.name))
+            findings.append(fault("environment", error, f"unset {variable.name}"))
     return findings
 
 
 def check_installation(_subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check where this program is installed, and with which libraries."""
     if why := program.format_temporary_install_warning(os.environ):
-        command = DoctorFinding(FindingLevel.WARN, "command", why, program.INSTALL_ADVICE)
+        command = warn("command", why, program.INSTALL_ADVICE)
     else:
         run, link = program.find_executable_for_scripts(os.environ), program.build_add_to_path_command(os.environ)
         command = assess_command_on_path(*run, program.executable_path(), link)
@@ -130,46 +133,39 @@ def assess_clock(now: float, newest: Sequence[TimestampFromOtherProcess]) -> Doc
     what = "clock"
     ahead = max(newest, key=lambda timestamp: timestamp.at, default=None)
     if ahead is None or ahead.at - now <= CLOCK_SLACK_SECS:
-        return DoctorFinding(FindingLevel.OK, what, "no timestamp is in the future")
+        return ok(what, "no timestamp is in the future")
     ahead_secs = ahead.at - now
     fact = (
         f"the timestamp of {ahead.source} is {format_age(ahead_secs)} in the future: "
         "this clock is slow, or that one is fast"
     )
     if ahead_secs < LIVE_SECS:
-        return DoctorFinding(FindingLevel.WARN, what, fact, "timedatectl status")
-    return DoctorFinding(FindingLevel.FAULT, what, f"{fact}; running agents may look offline", "timedatectl status")
+        return warn(what, fact, "timedatectl status")
+    return fault(what, f"{fact}; running agents may look offline", "timedatectl status")
 
 
 def assess_host_name(host: str, error: str, *, is_from_variable: bool = False) -> DoctorFinding:
     if error:
-        return DoctorFinding(
-            FindingLevel.FAULT, "host", error, "unset SOT_SELF_HOST" if is_from_variable else "hostname"
-        )
-    return DoctorFinding(FindingLevel.OK, "host", host)
+        return fault("host", error, "unset SOT_SELF_HOST" if is_from_variable else "hostname")
+    return ok("host", host)
 
 
 def assess_user_address(handle: str, wanted: str, path: str) -> DoctorFinding:
     """Report the user's own address (handle). An empty `handle` means that the configured name is invalid."""
     if handle:
-        return DoctorFinding(FindingLevel.OK, "operator", f"your own address is @{handle}")
+        return ok("operator", f"your own address is @{handle}")
     fact = (
         f"the settings name {wanted!r}, which is not a valid name ({names.HANDLE_LIMIT} of A-Z a-z 0-9 . _ - at most)"
     )
-    return DoctorFinding(FindingLevel.FAULT, "operator", fact, f"${{EDITOR:-vi}} {quote_for_shell(path)}")
+    return fault("operator", fact, f"${{EDITOR:-vi}} {quote_for_shell(path)}")
 
 
 def assess_settings_file(path: str, warnings: Sequence[str], *, there: bool) -> tuple[DoctorFinding, ...]:
     if warnings:
         step = f"${{EDITOR:-vi}} {quote_for_shell(path)}"
-        return tuple(DoctorFinding(FindingLevel.WARN, "settings", warning, step) for warning in warnings)
+        return tuple(warn("settings", warning, step) for warning in warnings)
     fact = path if there else f"{path} does not exist, so the defaults apply"
-    return (DoctorFinding(FindingLevel.OK, "settings", fact, quiet=not there),)
-
-
-def report_invalid_env_variable(message: str, name: str) -> DoctorFinding:
-    """Report an environment variable with an invalid value, which fails every command that reads it."""
-    return DoctorFinding(FindingLevel.FAULT, "environment", message, f"unset {name}")
+    return (ok("settings", fact, quiet=not there),)
 
 
 def assess_state_folder(path: str, mount: Mount | None, info: PathStatResult) -> DoctorFinding:
@@ -177,20 +173,13 @@ def assess_state_folder(path: str, mount: Mount | None, info: PathStatResult) ->
     if info.broken_symlink:
         return report_broken_symlink(what, path, info.broken_symlink)
     if info.error:
-        return DoctorFinding(
-            FindingLevel.FAULT, what, f"{path} cannot be read: {info.error}", f"ls -ld {quote_for_shell(path)}"
-        )
+        return fault(what, f"{path} cannot be read: {info.error}", f"ls -ld {quote_for_shell(path)}")
     if info.mode is not None and not stat.S_ISDIR(info.mode):
-        return DoctorFinding(
-            FindingLevel.FAULT,
-            what,
-            f"{path} is not a folder",
-            f"mv {quote_for_shell(path)} {quote_for_shell(path + '.aside')}",
-        )
+        return fault(what, f"{path} is not a folder", f"mv {quote_for_shell(path)} {quote_for_shell(path + '.aside')}")
     if mount is not None and mount.fs_type in NETWORK_TYPES:
         fact = f"{path} is on {mount.fs_type}, a network file system, but must not be shared with other machines"
-        return DoctorFinding(FindingLevel.WARN, what, fact, "export XDG_STATE_HOME=/a/folder/on/a/local/disk")
-    return DoctorFinding(FindingLevel.OK, what, path if info.mode is not None else f"{path} (created when needed)")
+        return warn(what, fact, "export XDG_STATE_HOME=/a/folder/on/a/local/disk")
+    return ok(what, path if info.mode is not None else f"{path} (created when needed)")
 
 
 def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
@@ -200,11 +189,7 @@ def assess_snooze_file(path: str, error: str) -> tuple[DoctorFinding, ...]:
     """
     if not error:
         return ()
-    return (
-        DoctorFinding(
-            FindingLevel.WARN, "set aside", error, f"mv {quote_for_shell(path)} {quote_for_shell(path + '.aside')}"
-        ),
-    )
+    return (warn("set aside", error, f"mv {quote_for_shell(path)} {quote_for_shell(path + '.aside')}"),)
 
 
 def assess_command_on_path(name: str, resolved: str, own: str, link: str) -> DoctorFinding:
@@ -216,14 +201,14 @@ def assess_command_on_path(name: str, resolved: str, own: str, link: str) -> Doc
     what = "command"
     if not resolved and name != NAME:
         fact = f"{BIN_VARIABLE} names {name}, which cannot be run, so the message scripts fail"
-        return DoctorFinding(FindingLevel.WARN, what, fact, f"unset {BIN_VARIABLE}")
+        return warn(what, fact, f"unset {BIN_VARIABLE}")
     if not resolved:
         fact = f"{name} is not on your PATH, so agents in other terminals cannot run it"
-        return DoctorFinding(FindingLevel.WARN, what, fact, link)
+        return warn(what, fact, link)
     if os.path.realpath(resolved) != os.path.realpath(own):
         fact = f"the message scripts run {resolved} instead of this program, {own}"
-        return DoctorFinding(FindingLevel.WARN, what, fact, f"export {BIN_VARIABLE}={quote_for_shell(own)}")
-    return DoctorFinding(FindingLevel.OK, what, f"{name} is {resolved}")
+        return warn(what, fact, f"export {BIN_VARIABLE}={quote_for_shell(own)}")
+    return ok(what, f"{name} is {resolved}")
 
 
 def assess_installed_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
@@ -233,22 +218,18 @@ def assess_installed_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
     version_note = f"VERSION says {status.version!r}" if status.version else "there is no VERSION"
     match status.state:
         case ScriptsInstallState.INSTALLED:
-            return DoctorFinding(FindingLevel.OK, what, f"all {len(SCRIPTS)} in {status.folder}, of {status.version}")
+            return ok(what, f"all {len(SCRIPTS)} in {status.folder}, of {status.version}")
         case ScriptsInstallState.MISSING:
             fact = f"none in {status.folder}, so agents in other terminals may fail to read their messages"
-            return DoctorFinding(FindingLevel.WARN, what, fact, install)
+            return warn(what, fact, install)
         case ScriptsInstallState.INCOMPLETE:
-            return DoctorFinding(FindingLevel.WARN, what, f"missing from {status.folder}: {listed}", install)
+            return warn(what, f"missing from {status.folder}: {listed}", install)
         case ScriptsInstallState.OTHER_VERSION if not status.names:
-            return DoctorFinding(FindingLevel.OK, what, f"all {len(SCRIPTS)} in {status.folder} are up to date")
+            return ok(what, f"all {len(SCRIPTS)} in {status.folder} are up to date")
         case ScriptsInstallState.OTHER_VERSION:
-            return DoctorFinding(
-                FindingLevel.WARN, what, f"those in {status.folder} are from another release: {version_note}", install
-            )
+            return warn(what, f"those in {status.folder} are from another release: {version_note}", install)
         case ScriptsInstallState.FOREIGN:
             fact = f"{status.folder} has another program's scripts ({listed}); {version_note}; --force replaces them"
-            return DoctorFinding(FindingLevel.WARN, what, fact, f"{install} --force")
+            return warn(what, fact, f"{install} --force")
         case ScriptsInstallState.UNREAD:
-            return DoctorFinding(
-                FindingLevel.FAULT, what, f"{status.folder}: {status.error}", f"ls -la {quote_for_shell(status.folder)}"
-            )
+            return fault(what, f"{status.folder}: {status.error}", f"ls -la {quote_for_shell(status.folder)}")

@@ -7,7 +7,14 @@ from importlib.util import find_spec
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
-from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import (
+    DoctorCheckInputs,
+    DoctorFinding,
+    fault,
+    ok,
+    quote_for_shell,
+    warn,
+)
 
 _MACOS_LIMITS = {
     "detached jobs": "on macOS an agent's background job is refused, unless it clears its environment and opens a "
@@ -25,12 +32,12 @@ def check_process_inspection(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     effect = "so the checks that guard answers and worktrees refuse"
     if not processes.has_procfs() and find_spec("psutil") is None:
         install = f"{quote_for_shell(sys.executable)} -m pip install psutil"
-        return [DoctorFinding(FindingLevel.FAULT, "processes", f"psutil is not installed, {effect}", install)]
+        return [fault("processes", f"psutil is not installed, {effect}", install)]
     if processes.list_all_pids() is processes.UNKNOWN or processes.has_uninspectable_ancestor(pid):
         fact = f"{source} does not show what started this command, as in a sandbox, {effect} here"
-        return [DoctorFinding(FindingLevel.WARN, "processes", fact, "sot-tui doctor --self-test")]
+        return [warn("processes", fact, "sot-tui doctor --self-test")]
     limits = {} if processes.has_procfs() else _MACOS_LIMITS
     return [
-        DoctorFinding(FindingLevel.OK, "processes", f"other processes are read through {source}", quiet=True),
-        *(DoctorFinding(FindingLevel.OK, what, limit) for what, limit in limits.items()),
+        ok("processes", f"other processes are read through {source}", quiet=True),
+        *(ok(what, limit) for what, limit in limits.items()),
     ]

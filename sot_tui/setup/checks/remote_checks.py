@@ -8,7 +8,7 @@ from sot_tui.base import about, program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.setup import other_sotd
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
 from sot_tui.wire.machines import ssh, stored
 from sot_tui.wire.machines.status import MachineNeedsUpgrade
 
@@ -26,9 +26,9 @@ def check_for_other_sotd_on_path(_subject: DoctorCheckInputs) -> list[DoctorFind
     if other.comes_first:
         fact = f"`sotd` runs {other.path}, which is not sot-tui's; ours is {program.install_folder()}/sotd"
         step = f'export PATH={quote_for_shell(program.install_folder())}:"$PATH"'
-        return [DoctorFinding(FindingLevel.WARN, "other sotd", fact, step)]
+        return [warn("other sotd", fact, step)]
     fact = f"{other.path} has the same name as ours; `sotd comm` passes the verbs that sot-tui lacks on to it"
-    return [DoctorFinding(FindingLevel.OK, "other sotd", fact)]
+    return [ok("other sotd", fact)]
 
 
 def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -37,7 +37,7 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         added = [machine for machine in stored.list_machines(subject.home, os.environ) if not machine.is_hub]
     except SotError as error:
         step = f"cat {quote_for_shell(stored.machines_file_path(os.environ))}"
-        return [DoctorFinding(FindingLevel.FAULT, "machines", error.message, step)]
+        return [fault("machines", error.message, step)]
     if not added:
         return []
     from threading import Thread  # noqa: PLC0415  (most users have no other machine)
@@ -67,4 +67,4 @@ def _check_machine_connection(home: CommHome, machine: RemoteMachine) -> DoctorF
     same = (
         "" if version == about.get_package_version() else f", which works with this one's {about.get_package_version()}"
     )
-    return DoctorFinding(FindingLevel.OK, "machines", f"{machine.name} answers, with sot-tui {version}{same}")
+    return ok("machines", f"{machine.name} answers, with sot-tui {version}{same}")

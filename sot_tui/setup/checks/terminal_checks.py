@@ -8,7 +8,7 @@ from contextlib import suppress
 from sot_tui.base import runner
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import is_utf8_locale
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
+from sot_tui.setup.checks.finding import DoctorFinding, fault, ok, warn
 
 if TYPE_CHECKING:
     from sot_tui.setup.checks.finding import DoctorCheckInputs
@@ -39,17 +39,13 @@ def check_terminal(subject: DoctorCheckInputs) -> list[DoctorFinding]:
 
 def assess_terminal(terminal: TerminalCapabilities, *, ascii_signs: bool) -> tuple[DoctorFinding, ...]:
     if not terminal.is_tty:
-        return (
-            DoctorFinding(
-                FindingLevel.OK, "terminal", "none here, so colours, symbols and size were not checked", quiet=True
-            ),
-        )
+        return (ok("terminal", "none here, so colours, symbols and size were not checked", quiet=True),)
     if terminal.term in {"", "dumb", "unknown"}:
         fact = f"TERM is {terminal.term!r}, so nothing can be drawn"
-        return (DoctorFinding(FindingLevel.FAULT, "terminal", fact, "export TERM=xterm-256color"),)
+        return (fault("terminal", fact, "export TERM=xterm-256color"),)
     return (
-        DoctorFinding(FindingLevel.OK, "terminal", terminal.term),
-        DoctorFinding(FindingLevel.OK, "colours", _describe_colour_support(terminal)),
+        ok("terminal", terminal.term),
+        ok("colours", _describe_colour_support(terminal)),
         _assess_unicode_support(terminal, ascii_signs=ascii_signs),
         *_assess_clipboard_support(terminal),
         _assess_terminal_size(terminal),
@@ -68,38 +64,30 @@ def _describe_colour_support(terminal: TerminalCapabilities) -> str:
 
 def _assess_unicode_support(terminal: TerminalCapabilities, *, ascii_signs: bool) -> DoctorFinding:
     if ascii_signs:
-        return DoctorFinding(FindingLevel.OK, "signs", "ASCII, as the settings ask")
+        return ok("signs", "ASCII, as the settings ask")
     if terminal.utf8:
-        return DoctorFinding(FindingLevel.OK, "signs", "UTF-8")
+        return ok("signs", "UTF-8")
     fact = "the locale is not UTF-8, so symbols and lines may look wrong"
-    return DoctorFinding(FindingLevel.WARN, "signs", fact, "export LC_ALL=C.UTF-8")
+    return warn("signs", fact, "export LC_ALL=C.UTF-8")
 
 
 def _assess_clipboard_support(terminal: TerminalCapabilities) -> tuple[DoctorFinding, ...]:
     if terminal.clipboard in {"external", "off"}:
         fact = f"tmux has set-clipboard {terminal.clipboard}, so it drops what is copied in the dashboard"
-        return (DoctorFinding(FindingLevel.WARN, "clipboard", fact, "tmux set -s set-clipboard on"),)
-    return (
-        (DoctorFinding(FindingLevel.OK, "clipboard", "tmux passes on what is copied"),)
-        if terminal.clipboard == "on"
-        else ()
-    )
+        return (warn("clipboard", fact, "tmux set -s set-clipboard on"),)
+    return (ok("clipboard", "tmux passes on what is copied"),) if terminal.clipboard == "on" else ()
 
 
 def _assess_terminal_size(terminal: TerminalCapabilities) -> DoctorFinding:
     if terminal.size is None:
-        return DoctorFinding(FindingLevel.WARN, "size", "could not be read", "stty size")
+        return warn("size", "could not be read", "stty size")
     size = f"{terminal.size[0]}x{terminal.size[1]}"
     if terminal.size[0] < MINIMUM_SIZE[0] or terminal.size[1] < MINIMUM_SIZE[1]:
         fact = f"{size} is too small: the dashboard needs {MINIMUM_SIZE[0]}x{MINIMUM_SIZE[1]}"
-        return DoctorFinding(FindingLevel.WARN, "size", fact, "stty size")
+        return warn("size", fact, "stty size")
     if terminal.size[0] < FULL_LAYOUT_SIZE[0] or terminal.size[1] < FULL_LAYOUT_SIZE[1]:
-        return DoctorFinding(
-            FindingLevel.OK,
-            "size",
-            f"{size}: narrow layout; the full one needs {FULL_LAYOUT_SIZE[0]}x{FULL_LAYOUT_SIZE[1]}",
-        )
-    return DoctorFinding(FindingLevel.OK, "size", size)
+        return ok("size", f"{size}: narrow layout; the full one needs {FULL_LAYOUT_SIZE[0]}x{FULL_LAYOUT_SIZE[1]}")
+    return ok("size", size)
 
 
 def _detect_terminal_capabilities() -> TerminalCapabilities:

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import options, program
+from sot_tui.base import about, options, program
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.setup import probes, scripts
+from sot_tui.setup import scripts
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
 USAGE = """\
@@ -47,9 +47,7 @@ def main(argv: list[str]) -> int:
         )
         return ExitCode.FAILED
     try:
-        result = scripts.install_scripts(
-            home, probes.get_release_version(), force=args.has_option("--force"), steward=steward
-        )
+        result = scripts.install_scripts(home, about.RELEASE, force=args.has_option("--force"), steward=steward)
     except SotError as error:
         return report_failure(f"sot-tui install: {error.message}")
     if result.written:

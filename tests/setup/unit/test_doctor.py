@@ -15,6 +15,9 @@ from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import RegistryLockSnapshot
 from sot_tui.comm.mounts import InboxLockManagerRecord, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
+from sot_tui.notify.notifier_status import LastPushResult, PhonePushStatus
+from sot_tui.notify.running_senders import PushSenderProcess, PushTopicMatch
+from sot_tui.notify.server import NotifySocketOwner
 from sot_tui.setup.checks import (
     daemon_checks,
     finding,
@@ -27,7 +30,6 @@ from sot_tui.setup.checks import (
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, FreeSpace, PathReadError, PathStatResult
 from sot_tui.setup.checks.hook_checks import HookInstallStatus
 from sot_tui.setup.checks.machine_checks import TimestampFromOtherProcess
-from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics, NotifierWithDifferentSettings
 from sot_tui.setup.checks.terminal_checks import TerminalCapabilities
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 from sot_tui.wire.client import NoResponse
@@ -514,7 +516,6 @@ def test_names_when_they_make_no_sense_then_the_way_to_them() -> None:
     )
     assert of(machine_checks.assess_user_address("anna", "", "/t")) == (OK, "")
     assert of(machine_checks.assess_user_address("", "an na", "/t")) == (FAULT, "${EDITOR:-vi} /t")
-    assert of(machine_checks.report_invalid_env_variable("X is ...", "X")) == (FAULT, "unset X")
 
 
 def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
@@ -677,24 +678,26 @@ def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
 
 # -- the notifier -----------------------------------------------------------------------------------------------------
 
-PUSHES = NotificationDiagnostics(True, False, "background service, pid 7", "", False, 0, "delivered", False)
+PUSHES = PhonePushStatus(
+    True, False, "/s", NotifySocketOwner(7, "daemon"), "", False, 0, LastPushResult("t", "sent", ""), ()
+)
 CONFIGURED = "on; sent by the background service, pid 7; last one: "
-HELD_BACK = NotificationDiagnostics(False, False, "", "22:00-07:00", True, 2, "", False)
+HELD_BACK = PhonePushStatus(False, False, "/s", None, "22:00-07:00", True, 2, None, ())
 NO_SENDER = DoctorFinding(OK, "pushes", "off: no topic is configured", quiet=True)
 
 
 @pytest.mark.parametrize(
     ("found", "expected"),
     [
-        pytest.param(PUSHES, [DoctorFinding(OK, "pushes", f"{CONFIGURED}delivered")], id="well"),
-        pytest.param(PUSHES._replace(last=""), [DoctorFinding(OK, "pushes", f"{CONFIGURED}none")], id="none-yet"),
+        pytest.param(PUSHES, [DoctorFinding(OK, "pushes", f"{CONFIGURED}sent at t")], id="well"),
+        pytest.param(PUSHES._replace(last=None), [DoctorFinding(OK, "pushes", f"{CONFIGURED}none")], id="none-yet"),
         pytest.param(
-            PUSHES._replace(last="refused", last_failed=True),
-            [DoctorFinding(WARN, "pushes", f"{CONFIGURED}refused", "sot-tui notify test")],
+            PUSHES._replace(last=LastPushResult("t", "not delivered", "x; cause: refused")),
+            [DoctorFinding(WARN, "pushes", f"{CONFIGURED}not delivered at t (refused)", "sot-tui notify test")],
             id="failed",
         ),
         pytest.param(
-            PUSHES._replace(served_by="", last=""),
+            PUSHES._replace(server=None, last=None),
             [DoctorFinding(OK, "pushes", "on; sent by each agent's hooks; last one: none")],
             id="not-served",
         ),
@@ -724,13 +727,13 @@ NO_SENDER = DoctorFinding(OK, "pushes", "off: no topic is configured", quiet=Tru
         ),
     ],
 )
-def test_notifier_when_pushes_stand_so_then_this(found: NotificationDiagnostics, expected: list[DoctorFinding]) -> None:
+def test_notifier_when_pushes_stand_so_then_this(found: PhonePushStatus, expected: list[DoctorFinding]) -> None:
     assert list(notifier_checks.assess_notifications(found)) == expected
 
 
 KEEPS = "; it keeps the settings it started with"
 ANOTHER = "uses a different topic or token than this shell"
-BY_HAND = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
+BY_HAND = PushSenderProcess(7, "daemon", PushTopicMatch.ELSEWHERE, "", managed=False)
 
 
 @pytest.mark.parametrize(
@@ -748,7 +751,7 @@ BY_HAND = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, 
             id="only-there",
         ),
         pytest.param(
-            BY_HAND._replace(what="notifyd", sends=False),
+            BY_HAND._replace(what="notifyd", sends=PushTopicMatch.NOWHERE),
             True,
             WARN,
             f"the notifyd (pid 7) has no topic, but this shell has one{KEEPS}",
@@ -756,7 +759,7 @@ BY_HAND = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, 
             id="only-here",
         ),
         pytest.param(
-            BY_HAND._replace(what="dashboard", same=True, settings="/o.toml"),
+            BY_HAND._replace(what="dashboard", sends=PushTopicMatch.AS_HERE, settings="/o.toml"),
             False,
             WARN,
             f"the dashboard (pid 7) reads its quiet hours from /o.toml{KEEPS}, "
@@ -775,7 +778,7 @@ BY_HAND = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, 
     ],
 )
 def test_process_when_it_began_with_another_environment_then_what_differs_and_how_it_begins_anew(
-    found: NotifierWithDifferentSettings, *, here: bool, level: FindingLevel, fact: str, step: str
+    found: PushSenderProcess, *, here: bool, level: FindingLevel, fact: str, step: str
 ) -> None:
     assert notifier_checks.assess_notifier_settings_mismatch(found, here=here) == DoctorFinding(
         level, "pushes", fact, step
