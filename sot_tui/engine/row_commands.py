@@ -1,4 +1,8 @@
-"""Handlers for the commands that start, end, resume and view agent terminals (rows), and list folders."""
+"""Handlers for the commands that start, end, resume and view agent terminals (rows), and list folders.
+
+A folder has at most one agent terminal. To resume a past conversation in it, that terminal is switched to the
+conversation. All possible checks run before a running agent is stopped or a worktree is created.
+"""
 
 from __future__ import annotations
 
@@ -8,29 +12,29 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
-from sot_tui.base import processes
-from sot_tui.engine.client import (
-    CommandOutcome,
-    CreateRow,
-    EventTopic,
-    SetPromptQueuePaused,
-    StartRowResult,
-)
+from sot_tui.agents import catalog, conversations
+from sot_tui.base import paths, processes
+from sot_tui.comm import names, registry
+from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, SetPromptQueuePaused, StartRowResult
 from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.conditions.prompt_intake import send_first_task
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.remote_rows import RemoteScreenClient
-from sot_tui.engine.rows import new_row, past_conversation
-from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.rows import agent_shell, environment_origin, launch, new_row, start_checks
+from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings, start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
+from sot_tui.session import identity, spawning
+from sot_tui.session.handle_owners import AddressOwnerLookup
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.rows.row_manager import RowManager
 
 
@@ -54,7 +58,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
     home, environ = context.home, context.environ
     if command.past:
         complete = partial(
-            past_conversation.validate_and_fill_resume_request,
+            validate_and_fill_resume_request,
             home,
             environ,
             rows.engine_info,
@@ -65,7 +69,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
         if isinstance(completed, TerminalRequestRefused):
             return build_refusal_result(completed)
         if completed.instead_of:
-            return await past_conversation.switch_conversation(rows, completed)
+            return await switch_conversation(rows, completed)
         command = completed
     if not command.worktree:
         return await start_terminal(context.core, rows, command)
@@ -181,3 +185,66 @@ async def _suggest_folders_for_new_agent(
             return await context.in_thread(build_folder_suggestions)
     except TimeoutError:
         return command.build_failure(f"{command.prefix}: it could not be listed within {new_row.LIST_SECS:g} s")
+
+
+def validate_and_fill_resume_request(
+    home: CommHome,
+    environ: Mapping[str, str],
+    engine_info: launch.EngineLocations,
+    request: CreateRow,
+    present: Iterable[Row],
+) -> CreateRow | TerminalRequestRefused:
+    """Validate a request to resume a conversation, and fill in its folder, account, arguments and mail address."""
+    past, table = request.past, catalog.get_agent_definition(request.agent)
+    if past is None or not conversations.is_valid_conversation_id(past.id) or not past.folder.isprintable():
+        return TerminalRequestRefused("no_conversation", "That is no conversation's id")
+    if not conversations.can_resume_conversation(table, past.folder, past.id):
+        return TerminalRequestRefused("no_conversation", f"{table.name} has deleted or archived this conversation")
+    if refused := start_checks.check_folder_path_valid(request.root):
+        return refused
+    try:
+        row = Row("", "", "", request.root, 0, request.agent, past=past)
+        caller_env = environment_origin.resolve_agent_environment(home, environ, request.asker)
+        launch.plan_launch(home, row, agent_shell.read_for_terminal(home, caller_env, row), engine_info, resumes=False)
+    except launch.AgentUnavailable as unavailable:
+        return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
+    accounts = {os.path.realpath(folder): name for name, folder in catalog.list_account_folders(table, environ).items()}
+    project, entries, handle = identity.find_project(home, {}, request.root), registry.read_registry(home), ""
+    if not request.worktree and not isinstance(entries, registry.RegistryReadFailed):
+        if ended := start_checks.find_ended_terminal_of_project(present, project.root):
+            registry.remove_row_entries(
+                entries, ended.id, ended.agent_name, engine_info.host
+            )  # in memory only, to free its handle
+        # The session that began the conversation may have joined, and keeps its handle.
+        handle = AddressOwnerLookup(home, environ, project).first_free_handle(
+            entries, names.get_case_preserved_host_name(environ, home.procs), entries.entries_by_handle
+        )
+    root = spawning.resolve_folder_unless_project_root(project, request.root) or project.root
+    try:
+        extra = conversations.read_last_used_extra_arguments(
+            home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id
+        )
+    except OSError as error:
+        return TerminalRequestRefused(
+            "no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}"
+        )
+    account = accounts.get(past.folder, "")
+    return replace(request, root=root, agent_name=handle, account=account, arguments=request.arguments or extra)
+
+
+async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
+    """Stop the agent in an existing terminal, and restart it in the past conversation that was requested.
+
+    `request.instead_of` names the terminal.
+    """
+    row = await rows.stop_agent(request.instead_of, "another conversation was taken up")
+    if not isinstance(row, TerminalRequestRefused):
+        folder = "" if request.root == row.root else request.root
+        changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
+        changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
+        row = await rows.change_launch_settings(
+            row.id, past=request.past, **changes
+        ) or await rows.restarts.restart_agent(row.id, request.asker, request.size)
+    if isinstance(row, TerminalRequestRefused):
+        return StartRowResult(good=False, sentence=row.sentence, code=row.code)
+    return StartRowResult(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)

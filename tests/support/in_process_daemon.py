@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command
     from sot_tui.engine.mail.filer import OfferToLinks
-    from sot_tui.engine.ops.request import RowOperations
 
 DEADLINE_S = 60.0
 
@@ -90,11 +89,10 @@ async def daemon(
     path = path or f"{os.environ['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock"
     engine, log = FakeEngine(home), []
     supervisor = rows or FakeRowSupervisor()
-    operations: RowOperations = supervisor
     config = ControlServerConfig(home, environ or dict(os.environ), "atlas", path, "9.9")
     server = ControlServer(
         config,
-        operations,
+        supervisor,
         engine,
         lambda text, good: log.append((text, good)),
         offers=offers,

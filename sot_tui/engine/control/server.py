@@ -32,7 +32,7 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.ops import rows as row_ops, terminal_relay
 from sot_tui.engine.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
-from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.ops.request import ConnectedClient, InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.ops.table import build_op_table
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.session import ancestry
@@ -44,8 +44,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.mail.filer import OfferToLinks
-    from sot_tui.engine.ops.request import ConnectedClient, RowOperations
     from sot_tui.engine.rows.row import Row
+    from sot_tui.engine.rows.row_manager import RowManager
 
 HELLO_SECS = 10.0
 """How long a new connection has to send its hello (docs/reference/socket.md)."""
@@ -96,7 +96,7 @@ class ControlServer:
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
         site: ControlServerConfig,
-        rows: RowOperations,
+        rows: RowManager,
         client: LocalEngine,
         log: Callable[[str, bool], None],
         *,
@@ -210,7 +210,7 @@ class ControlServer:
             await asyncio.wait(self._in_flight, timeout=seconds)
         await asyncio.gather(*(connection.close() for connection in tuple(self._connections)), return_exceptions=True)
 
-    def switch_to_new_terminal_manager(self, rows: RowOperations) -> None:
+    def switch_to_new_terminal_manager(self, rows: RowManager) -> None:
         """Send terminal requests to `rows` from now on. Called when the service that runs agent terminals restarts."""
         self._unsubscribe_rows()
         self._rows, self._op_context = rows, replace(self._op_context, rows=rows)

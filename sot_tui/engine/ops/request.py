@@ -20,10 +20,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.mail.filer import InboxDeliverer
     from sot_tui.engine.ops.admission import ClientHello
-    from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
-    from sot_tui.engine.rows.row_handles import RowAddresses
-    from sot_tui.engine.rows.row_restarts import RowRestarts
-    from sot_tui.engine.rows.row_screens import RowScreens
+    from sot_tui.engine.rows.row import TerminalRequestRefused
+    from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Fleet
     from sot_tui.wire.links import LinkStatus
 
@@ -49,42 +47,6 @@ def build_error_reply(code: str, message: str, **extra: object) -> OpReply:
 def build_terminal_refusal_reply(error: TerminalRequestRefused) -> OpReply:
     """Convert a refusal from the supervisor of agent terminals (rows) to an error reply."""
     return build_error_reply(error.code, error.sentence, **dict(error.extra))
-
-
-class RowOperations(Protocol):
-    """The operations on agent terminals (rows) that control socket request handlers can use."""
-
-    addresses: RowAddresses
-    screens: RowScreens
-    restarts: RowRestarts
-
-    @property
-    def has_finished_startup_checks(self) -> bool:
-        """Return whether every agent terminal (row) has been checked once since startup."""
-
-    def list_rows(self) -> tuple[Row, ...]:
-        """Return every agent terminal (row), sorted by its short name (slug)."""
-
-    def find_terminal(self, key: str) -> Row | None:
-        """Return the agent terminal (row) with this id or short name (slug)."""
-
-    async def create_terminal(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
-        """Create a terminal (row) and start an agent in it."""
-
-    async def stop_and_remove_terminal(self, key: str) -> object | TerminalRequestRefused:
-        """Stop an agent terminal's process and remove the terminal."""
-
-    async def assign_mail_address(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
-        """Assign an address (handle) to an agent terminal, taking it from any other terminal."""
-
-    async def mark_turn_seen(self, key: str) -> str:
-        """Mark an agent's finished turn as seen. Return its terminal's id, or "" if there is no such terminal."""
-
-    def subscribe_to_changes(self, changed: Callable[[str, Row], None]) -> Callable[[], None]:
-        """Call `changed(action, terminal)` after each change to an agent terminal. Return an unsubscribe function.
-
-        `action` names the change, such as "created" or "destroyed".
-        """
 
 
 class RemoteTerminalChannel(Protocol):
@@ -170,7 +132,7 @@ class OpContext:
     environ: Mapping[str, str]
     host: str
     version: str
-    rows: RowOperations
+    rows: RowManager
     filer: InboxDeliverer
     client: LocalEngine
     in_thread: ThreadRunner

@@ -135,11 +135,6 @@ class QueuedEmulator:
         """Return and clear the base64 payload of the agent's latest clipboard copy."""
         return self._model.take_clipboard_write()
 
-    def screen_revision(self) -> int:
-        """Return a counter that increases whenever the visible screen changes."""
-        self._last_revision = self._call_emulator_resetting_on_error(lambda: self._model.screen_revision, 0)
-        return self._revision_offset + self._last_revision
-
     def is_mid_frame(self, now: float) -> bool:
         """Return whether the agent is in the middle of a synchronized screen update."""
         return self._call_emulator_resetting_on_error(lambda: self._model.is_in_synchronized_update(now), False)

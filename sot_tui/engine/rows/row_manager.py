@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import catalog
@@ -37,13 +37,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.agent_shell import AgentShell
-
-
-@dataclass(frozen=True, slots=True)
-class TerminalRemoved:
-    """The result of removing an agent terminal (row)."""
-
-    row: Row
 
 
 class RowManager:
@@ -183,16 +176,14 @@ class RowManager:
         result = await self.stop_and_remove_terminal(old.id, only_if_ended=True)
         return result if isinstance(result, TerminalRequestRefused) else None
 
-    async def stop_and_remove_terminal(
-        self, key: str, *, only_if_ended: bool = False
-    ) -> TerminalRemoved | TerminalRequestRefused:
+    async def stop_and_remove_terminal(self, key: str, *, only_if_ended: bool = False) -> Row | TerminalRequestRefused:
         """Stop an agent, verify that it has exited, and remove its terminal (docs/reference/socket.md)."""
         if (managed := self._table.find(key)) is None:
             return build_unknown_terminal_refusal(key)
         async with managed.lock:
             row = managed.row
             if row.id not in self._table.by_id:  # removed while this call waited for the lock
-                return TerminalRemoved(row)
+                return row
             if only_if_ended and row.phase not in FINAL_PHASES:
                 return TerminalRequestRefused("duplicate_root", f"agent '{row.slug}' has just been started again")
             stop_error = await self.capsules.stop_agent_and_verify_exit(managed, f"workspace '{row.slug}' deleted")
@@ -221,7 +212,7 @@ class RowManager:
             managed.monitor_task.cancel()
         self._table.notify_listeners("destroyed", row)
         await self._close_side_shells(row.id)
-        return TerminalRemoved(row)
+        return row
 
     async def stop_agent(self, key: str, reason: str, *, keeps_shells: bool = False) -> Row | TerminalRequestRefused:
         """Stop an agent but keep its terminal (row) in the list."""

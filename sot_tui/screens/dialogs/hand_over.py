@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -10,12 +11,15 @@ from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.agents import catalog
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import UNSENT_PROMPT, HandOverPlan, HandOverWork
+from sot_tui.fleet import usage
+from sot_tui.fleet.status.stopped_agents import list_agents_at_same_usage_limit
+from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.dialogs.account import Target, list_targets
 from sot_tui.screens.messages.drafts import Draft
 from sot_tui.screens.requests import guards
 from sot_tui.screens.text_box.box import TextBox
@@ -30,7 +34,49 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import WindowState
 
+
 _MAX_WIDTH, _LABEL_CELLS, _MAX_FACT_LINES = 76, 7, 4
+
+
+class Target(NamedTuple):
+    """What can take over an agent's work: another account, or else another agent or a fresh conversation."""
+
+    label: str
+    note: str
+    account: str = ""
+    moves_all: bool = False
+    """The other agents that the same limit has stopped move too."""
+    successor: str = ""
+    is_current: bool = False
+
+
+def list_targets(
+    machine: WindowState, line: AgentListEntry, accounts: Sequence[str], successors: Sequence[str]
+) -> list[Target]:
+    """Return the choices. The first of `accounts` is the default, and counts as current if that is unknown."""
+    agent, now = line.agent, machine.now()
+    plans = usage.find_highest_usage_window_per_plan(machine.fleet, now)
+
+    def name_account(folder: str) -> str:
+        return os.path.basename(folder) or "".join(accounts[:1])
+
+    def describe_usage(kind: str, account: str) -> str:
+        own = (plan for plan in plans if plan.agent == kind and name_account(plan.account) == account)
+        return next((usage.format_rate_limit_usage(plans[plan], now) for plan in own), "usage not known")
+
+    current = name_account(agent.session.account if agent.session else "")
+    count = 1 + sum(other.row is not None for other in list_agents_at_same_usage_limit(machine.fleet, agent, now))
+    targets = []
+    for name in accounts:
+        label = f"Account {name}" + " (now)" * (name == current and agent.session is not None)
+        targets.append(Target(label, describe_usage(catalog.DEFAULT.key, name), name, is_current=name == current))
+        if count > 1 and name != current:
+            targets.append(Target(label, f"for all {count} agents at this limit", name, moves_all=True))
+    for key in sorted(successors, key=lambda key: key == agent.kind):
+        fresh = "a fresh conversation" + ", same limit" * (line.state is State.LIMITED)
+        note = fresh if key == agent.kind else describe_usage(key, name_account(""))
+        targets.append(Target(catalog.get_agent_definition(key).name, note, successor=key))
+    return targets
 
 
 class HandOverDialog(Dialog[Target | None]):

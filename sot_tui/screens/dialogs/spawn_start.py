@@ -15,14 +15,18 @@ from sot_tui.fleet.planned.values import PROMPT_CHARS, parse_tries
 from sot_tui.screens.dialogs.confirm import ChoiceDialog
 from sot_tui.screens.dialogs.project import ask_if_due
 from sot_tui.screens.dialogs.spawn_form import FOLDER_IN_USE_CODES, FormError, StartAgentForm, explain_start_failure
-from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
 from sot_tui.screens.planned.from_form import plan_from_form
 from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.text_box.recall import remember_prompt
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
     from sot_tui.screens.base_screen import Dialog
     from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions
+    from sot_tui.screens.window_state import WindowState
+
+_MAX_TRIES = 20
 
 
 class AgentStarter:
@@ -127,3 +131,19 @@ class AgentStarter:
         else:
             machine.show_success(f"{started} in {folder}{result.base and f', from {result.base}'}")
         return key
+
+
+async def start_with_free_worktree_name(
+    window_state: WindowState, request: CreateRow, suggest: Callable[[Collection[str]], str]
+) -> StartRowResult:
+    """Start an agent. While its worktree's name is taken, try again with `suggest(refused names)`.
+
+    A screen cannot know every name: the branches may not have loaded yet, and a folder can outlive its branch.
+    """
+    refused = set()
+    while True:
+        result = await window_state.client.run_command(request)
+        refused.add(request.worktree)
+        if not result.is_name_taken or len(refused) >= _MAX_TRIES:
+            return result
+        request = replace(request, worktree=suggest(refused))

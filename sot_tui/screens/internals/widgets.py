@@ -1,4 +1,7 @@
-"""Overrides of private methods of Textual's `Screen`, and access to the queues and caches of widgets."""
+"""Overrides of private methods of Textual's `Screen`, and access to the queues and caches of widgets and styles.
+
+Rich caches escape codes in a style, and Textual's strips draw from the same attributes.
+"""
 
 from __future__ import annotations
 
@@ -8,16 +11,19 @@ from textual._styles_cache import StylesCache
 from textual.events import Paste
 from textual.geometry import Region, Size
 from textual.screen import Screen
+from textual.strip import Strip
 
 from sot_tui.screens.internals.compositor import CroppingCompositor
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Mapping, Sequence
 
+    from rich.color import ColorSystem
+    from rich.console import Console
+    from rich.style import Style
     from textual.message_pump import MessagePump
     from textual.widget import Widget
     from textual.widgets import TextArea
-
 
 T = TypeVar("T")
 
@@ -85,3 +91,16 @@ def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: 
     strips.update(reused)
     dirty.difference_update(reused)
     return list(reused)
+
+
+def get_color_system(console: Console) -> ColorSystem | None:
+    return console._color_system
+
+
+def get_sgr_codes(style: Style, color_system: ColorSystem) -> str:
+    """Return the codes that draw a style, including any from `set_sgr_codes`."""
+    return Strip.render_ansi(style, color_system) if style._ansi is None else style._ansi
+
+
+def set_sgr_codes(style: Style, codes: str) -> None:
+    style._ansi = codes

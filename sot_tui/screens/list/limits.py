@@ -16,14 +16,13 @@ from sot_tui.fleet.status.stopped_agents import (
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.dialogs.hand_over import HandOverDialog
+from sot_tui.screens.dialogs.hand_over import HandOverDialog, Target
 from sot_tui.screens.list import wording
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.dialogs.account import Target
     from sot_tui.screens.window_state import WindowState
 
 

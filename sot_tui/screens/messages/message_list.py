@@ -13,8 +13,8 @@ from abc import abstractmethod
 from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar
 
-from textual import on, work
-from textual.containers import Vertical
+from textual import events, on, work
+from textual.containers import Container, Vertical
 from textual.content import Content
 
 from sot_tui.base.clock import parse_timestamp
@@ -39,7 +39,6 @@ from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.messages import compose, editor
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.reader import TextViewer
-from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
@@ -60,6 +59,8 @@ _NOTES = {
     MessageKind.OTHER: "Sent by this inbox's owner, or to somebody else; it never counts as unread",
     MessageKind.UNPARSED: "This line of the inbox is not a valid message; it is shown as it is",
 }
+SPLIT_MIN_WIDTH = 100
+"""Minimum width, in columns, for the side-by-side layout."""
 
 
 class MessageListScreen(BaseScreen[None]):
@@ -470,3 +471,10 @@ def describe_delivery(message: InboxMessage, *, ended: bool = False) -> str:
 
 def _message_id(message: InboxMessage) -> tuple[str, int, str]:
     return (message.inbox, message.line, message.mark)
+
+
+class SplitView(Container):
+    """Sets the CSS class `split` on itself when it is wide enough for two columns."""
+
+    def on_resize(self, event: events.Resize) -> None:
+        self.set_class(event.size.width >= SPLIT_MIN_WIDTH, "split")

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import split_graphemes
 
-from sot_tui.screens.internals.styles import get_sgr_codes
+from sot_tui.screens.internals.widgets import get_sgr_codes
 
 if TYPE_CHECKING:
     from rich.color import ColorSystem

@@ -24,7 +24,7 @@ from textual.filter import LineFilter
 from textual.strip import Strip
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.screens.internals.styles import get_color_system, set_sgr_codes
+from sot_tui.screens.internals.widgets import get_color_system, set_sgr_codes
 from sot_tui.wake.cells import NAMED_COLORS, PLAIN
 from sot_tui.wake.passthrough import sanitize_link
 

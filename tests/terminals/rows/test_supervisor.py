@@ -17,13 +17,13 @@ from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.rows import orphans
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.engine.rows.row_manager import RowManager, TerminalRemoved
 from sot_tui.engine.rows.row_screens import TerminalInputResult
 from tests.terminals.rows.real_rows import find_capsules_under, until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from sot_tui.engine.rows.row_manager import RowManager
     from tests.terminals.rows.real_rows import RowManagerFactory
 
 pytestmark = pytest.mark.e2e
@@ -220,8 +220,8 @@ async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_g
         }
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
         gone = await rows.stop_and_remove_terminal("api")
-        assert isinstance(gone, TerminalRemoved)
-        assert gone.row.id == row.id
+        assert isinstance(gone, Row)
+        assert gone.id == row.id
         left = json.loads((comm_home / "registry.json").read_text())["agents"]
         assert left == {"other": agents["other"], "far": agents["far"]}
         assert capsules(row) == []
@@ -248,7 +248,7 @@ async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_w
         assert now(rows).phase is TerminalPhase.ENDING
         os.rmdir(draft)
         await until(lambda: capsules(row) == [])
-        assert isinstance(await rows.stop_and_remove_terminal("api"), TerminalRemoved)
+        assert isinstance(await rows.stop_and_remove_terminal("api"), Row)
 
 
 async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(

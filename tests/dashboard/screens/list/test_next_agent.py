@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import AnswerDialog
-from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
+from sot_tui.screens.list.selection import NextAgentCandidate, NextAgentChoice, choose_next_agent
 from sot_tui.screens.requests.confirmations import describe_lasting_answer
 from tests.support.screens.scenes import Scene, open_scene, press
 

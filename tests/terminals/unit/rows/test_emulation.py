@@ -106,7 +106,6 @@ def test_model_when_it_fails_then_it_begins_anew_and_the_revisions_go_on() -> No
     assert (screen.columns, screen.lines) == (30, 4)
     assert text(screen) == ["after", "", "", ""]
     assert screen.revision > seen.revision
-    assert emulation.screen_revision() == screen.revision
     assert len(emulation.list_rows_changed_since(screen, seen.revision)) == 4
     assert emulation.lag == 0
 
