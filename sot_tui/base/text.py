@@ -2,7 +2,8 @@
 
 Any file, socket, screen or variable can contain control characters, direction overrides or huge lines. All text shown
 to the user passes through here, so that it cannot control the terminal and has a bounded length. Output to a pipe or
-file keeps the protocol's exact bytes, except for message lines that look like another message's header.
+file keeps the protocol's exact bytes, except for what begins an escape sequence, since it may still reach a terminal,
+and message lines that look like another message's header.
 """
 
 from __future__ import annotations
@@ -26,6 +27,8 @@ _REPLACEMENTS.update(
 # Tag characters and interlinear annotation marks are invisible and can hide text.
 _REPLACEMENTS.update(dict.fromkeys((*range(0xFFF9, 0xFFFC), *range(0xE0000, 0xE0080)), 0xFFFD))
 _REPLACEMENTS.update(dict.fromkeys(range(0xD800, 0xE000), 0xFFFD))
+
+_ESCAPES = {code: _REPLACEMENTS[code] for code in (0x1B, *range(0x80, 0xA0))}
 
 INDENT = "    "
 """The indent for an entry's continuation lines on a terminal."""
@@ -69,9 +72,11 @@ def is_utf8_locale(environ: Mapping[str, str]) -> bool:
     return "utf8" in locale.lower().replace("-", "")
 
 
-def sanitize_for_stdout(text: str) -> str:
-    """Sanitize `text` if stdout is a terminal. Pipes and files get the exact bytes."""
-    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_output_stream_a_tty(1) else text
+def sanitize_for_stdout(text: str, descriptor: int = 1) -> str:
+    """Sanitize `text` for a terminal. Pipes and files get the exact bytes, but no escape sequence."""
+    if _is_output_stream_a_tty(descriptor):
+        return "\n".join(map(_replace_unsafe_chars, text.split("\n")))
+    return text if text.isascii() and "\x1b" not in text else text.translate(_ESCAPES)
 
 
 def sanitize_line_for_stdout(text: str) -> str:
@@ -108,8 +113,7 @@ def _looks_like_message_header(line: str) -> bool:
 
 
 def sanitize_for_stderr(text: str) -> str:
-    """Sanitize `text` if stderr is a terminal. Pipes and files get the exact bytes."""
-    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_output_stream_a_tty(2) else text
+    return sanitize_for_stdout(text, 2)
 
 
 def _is_output_stream_a_tty(descriptor: int) -> bool:

@@ -14,9 +14,11 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
+from sot_tui.base.git.check import CheckState
 from sot_tui.engine.rows.row import TerminalPhase
 from sot_tui.engine.upgrade import restart
 from sot_tui.fleet.merges import count_pending_merges
+from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import RUNNING
 from sot_tui.setup import services
@@ -62,15 +64,25 @@ def count_agents_needing_daemon(fleet: Fleet, now: float) -> int:
     return count_running_terminals(fleet) + count_external_agents_needing_daemon(fleet, now)
 
 
+def _has_work_for_other_terminals(fleet: Fleet, now: float) -> bool:
+    """Return whether an agent that we did not start has a prompt to receive, or a check to come."""
+    return any(
+        (agent.queue.prompts and not agent.queue.paused) or (agent.check and readiness.takes_a_place(agent, now))
+        for agent in get_roster(fleet)
+        if agent.session
+    ) or any(check.state is CheckState.CHECKING for check in fleet.checks.values())
+
+
 def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     """Return whether a daemon must run after the dashboard closes.
 
-    It must if agents depend on it, if merges or tasks wait, or if away mode needs it to send push notifications.
+    It must if agents depend on it, if merges, tasks, prompts or checks wait, or if away mode needs it for pushes.
     """
     return (
         fleet.away
         or bool(fleet.planned)
         or bool(fleet.hand_overs)
+        or _has_work_for_other_terminals(fleet, now)
         or any(review.state == RUNNING for review in fleet.reviews.values())
         or count_agents_needing_daemon(fleet, now) > 0
         or count_pending_merges(fleet.merges) > 0
@@ -105,6 +117,8 @@ class DaemonHandover:
         now = self._home.clock.now()
         running = count_agents_needing_daemon(fleet, now)
         self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
+        if is_only_queued := not running and _has_work_for_other_terminals(fleet, now):
+            self._status_text = "Queued prompts and checks go on"
         if merges := count_pending_merges(fleet.merges):
             self._status_text = f"{self._status_text}. " * bool(running) + "The merge queue continues"
         if fleet.planned:
@@ -114,6 +128,8 @@ class DaemonHandover:
                 self.exit_message = 'No planned task starts until you open sot-tui again, as on_leave is "never"'
             elif merges:
                 self.exit_message = 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
+            elif is_only_queued:
+                self.exit_message = 'Queued prompts and checks wait until you open sot-tui, as on_leave is "never"'
             elif fleet.away:
                 self.exit_message = (
                     f'{self._status_text}, but on_leave is "never": no push has buttons until you open sot-tui again'

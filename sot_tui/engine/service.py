@@ -15,7 +15,7 @@ from sot_tui.base import about, config, paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, mail_commands, notifications, on_change, row_commands
-from sot_tui.engine.answers import away, commands as door_commands, services as door_services
+from sot_tui.engine.answers import away, commands as door_commands, identical, services as door_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable, TerminalViewer
@@ -68,6 +68,7 @@ FEATURES = (
     git_commands,
     history_commands,
     home_commands,
+    identical,
     limit_commands,
     machine_setup,
     mail_commands,

@@ -54,6 +54,7 @@ STOPPED_REASONS = (
     AttentionReason.HELD,
 )
 """The reasons that mean an agent cannot continue because something went wrong."""
+_FAILURES = frozenset({CheckState.FAILED, CheckState.BASE_FAILS})
 _URGENCY = {
     AttentionReason.BLOCKED: 0,
     **dict.fromkeys(STOPPED_REASONS, 1),
@@ -213,7 +214,7 @@ def build_agent_list_entry(
     # id can change when a session gets an address.
     group = f"{project.name.casefold()}\0{project.machine}\0{project.folder}\0"
     place = group + labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
-    if why is AttentionReason.DONE and check and check.state in {CheckState.FAILED, CheckState.BASE_FAILS}:
+    if why is AttentionReason.DONE and check and (check.held or check.state in _FAILURES):
         sort_key = (AgentListSection.NEEDS, _URGENCY[AttentionReason.ERROR], check.merge_order, place, identity)
     elif why is AttentionReason.DONE or (why is None and is_at_rest and stacked_on is not None):
         at = check.merge_order if check else (need and need.since) or 0.0

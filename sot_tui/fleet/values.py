@@ -20,7 +20,7 @@ from sot_tui.fleet.status.reviews import AgentReview  # noqa: TC001  (as above)
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
 DOUBT_SECS = 300
 """The default age at which a `working` state becomes uncertain. A running turn sends a heartbeat about once a minute.
@@ -491,11 +491,16 @@ class Fleet(NamedTuple):
     """The reviews that were requested from agents, by work folder."""
     absence: Absence = Absence()
     merged_tasks: Mapping[str, MergedTask] = MappingProxyType({})
-    """Those since this engine started, by the id that their agent had."""
+    """By the id that their agent had."""
+    allowed: tuple[str, ...] = ()
+    """The ids of the requests that the user has allowed, and whose agents wait for a place."""
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""
         return self.mail.get(handle, _NO_MAIL)
+
+    def has_allowed(self, requests: Iterable[PendingAgentRequest]) -> bool:
+        return any(request.id in self.allowed for request in requests)
 
     def is_local(self, entry: Agent) -> bool:
         """Return whether a registry entry was made on this machine."""

@@ -25,9 +25,9 @@ from tests.support.forking import preloaded
 DEADLINE_SECS = 60.0
 
 
-def until(condition, describe_failure=str):
+def until(condition, describe_failure=str, secs=0):
     """Poll `fact` until it is truthy and return its value. On timeout, fail with the message from `what`."""
-    deadline = time.monotonic() + DEADLINE_SECS
+    deadline = time.monotonic() + (secs or DEADLINE_SECS)
     pause = 0.05
     while not (value := condition()):
         assert time.monotonic() < deadline, describe_failure()

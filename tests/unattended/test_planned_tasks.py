@@ -240,3 +240,24 @@ def test_chain_goes_on_after_each_turn_in_a_project_with_no_check(night):
     git(night.project, "config", "--unset", "sot-tui.check")
     night.plan_list("- echo work >one\n- cp one two\n", "--run", "in-order")
     until((night.tree("cp-one-two") / "two").exists, night.states)
+
+
+def list_warnings(night, **fields):
+    fields |= {"root": str(night.project), "tasks": [{"text": "touch a"}], "preview": True}
+    return str(night.machine.run_engine_command("plan_tasks", **fields)["warnings"])
+
+
+@pytest.mark.parametrize("name", ["hand-overs", "continuing", "checks"])
+def test_damaged_file_of_another_feature_does_not_stop_a_task(night, machine, name):
+    machine.stop()
+    task_file().with_name(f"{name}.json").write_text("")
+    machine.start()
+    if name == "checks":
+        until(lambda: "may fail to start or to be checked" in list_warnings(night))
+    night.plan("a", "touch a")
+    until((night.tree("a") / "a").exists, night.describe)
+
+
+def test_plan_says_that_a_folder_is_in_use(night, machine):
+    machine.run("spawn", str(night.project))
+    assert "Its folder is in use, so it cannot start there" in list_warnings(night, in_place=True)

@@ -427,6 +427,7 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
         title=unwrap_hand_over_title(served.name) or logged.title,
         activity="" if report.state == IDLE else logged.activity,
         answer=logged.answer,
+        answer_end=logged.answer_end,
         finished=logged.finished if report.state == IDLE else 0.0,
         turn_started=logged.turn_started,
     )

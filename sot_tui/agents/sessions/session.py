@@ -84,6 +84,8 @@ class Session(NamedTuple):
     """`SET_UP` or `RESTART`, if the session asks in another terminal and that step would let the user answer here."""
     turn_started: float = 0.0
     """When the last turn started; 0 if that is unknown, or if an earlier process ran it."""
+    answer_end: str = ""
+    """The last sentence of the last answer."""
 
 
 class CachedFileReader:

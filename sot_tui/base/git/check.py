@@ -34,6 +34,25 @@ class PassEvidence(NamedTuple):
     warning: str = ""
 
 
+class TurnEnd(NamedTuple):
+    """How the checked turn ended. All text is untrusted."""
+
+    began: float = 0.0
+    answer_end: str = ""
+    asks: bool = False
+    hanging_command: str = ""
+
+
+class WorkDoubts(NamedTuple):
+    """What git shows beside the check's result."""
+
+    is_untouched: bool = False
+    """A task has changed nothing, now or earlier."""
+    lost_tests: tuple[str, ...] = ()
+    """The first few files whose tests were deleted or switched off."""
+    main_checkout_changes: tuple[str, ...] = ()
+
+
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
@@ -69,15 +88,33 @@ class WorkCheck(NamedTuple):
     project_has_none: bool = False
     """It was not run because the project has no check."""
     evidence: PassEvidence = PassEvidence()
+    turn_end: TurnEnd = TurnEnd()
+    doubts: WorkDoubts = WorkDoubts()
 
     def without_result(self, state: CheckState) -> WorkCheck:
-        return self._replace(
-            state=state, summary="", commit="", changed_tests=(), conflicts=None, evidence=PassEvidence()
-        )
+        cleared = self._replace(summary="", commit="", changed_tests=(), conflicts=None)
+        return cleared._replace(state=state, evidence=PassEvidence(), doubts=WorkDoubts())
+
+    @property
+    def held(self) -> str:
+        """Why work that failed no check is not a finished task, or "". Its followers then wait for the user."""
+        if self.state not in {CheckState.PASSED, CheckState.NOT_RUN} and not self.doubts.is_untouched:
+            return ""
+        reasons = {
+            "asks a question": self.turn_end.asks,
+            "left a command running": self.turn_end.hanging_command,
+            "removed tests": self.doubts.lost_tests,
+            "changed nothing": self.doubts.is_untouched,
+        }
+        return next(filter(reasons.get, reasons), "")
+
+    @property
+    def has_passed(self) -> bool:
+        return self.state is CheckState.PASSED and not self.held
 
     @property
     def needs_a_look(self) -> bool:
-        is_in_doubt = bool(self.changed_tests or self.evidence.first_failure)
+        is_in_doubt = any((self.changed_tests, self.evidence.first_failure, self.held, *self.doubts))
         return self.is_final and (is_in_doubt or self.state not in {CheckState.PASSED, CheckState.NO_CHANGES})
 
     @property

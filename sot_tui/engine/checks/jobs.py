@@ -93,6 +93,7 @@ class CheckJobs:
             "earlier": record.details,
             "time_limit": self._core.settings.config.get_seconds("check_secs"),
             "reuse_pass": reuse_pass,
+            "task_period": (record.check.turn_end.began, record.check.finished_at) if record.is_requested else None,
         }
         self.progress[agent.id] = ("Starting", ())
         try:

@@ -27,6 +27,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.checks.current import UNFINISHED, has_finished_turn, has_local_work, identify_last_turn
 from sot_tui.fleet.checks.morning import add_merge_order, read_cost
+from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import State
@@ -174,6 +175,7 @@ class CheckService:
         if checks != self._core.fleet.checks:
             self._core.update_fleet(checks=checks)
         await self._merged.update()
+        await self._store.save()
 
     def _forget_what_is_gone(self, agents: list[AgentView]) -> None:
         store, now = self._store, self._clock.monotonic()
@@ -245,6 +247,7 @@ class CheckService:
         record, now = self._store.records[agent.id].restart(state), self._clock.now()
         turn = identify_last_turn(agent, now)
         check = record.check._replace(at=now, turn=turn, finished_at=turn or now)
+        check = check._replace(turn_end=read_turn_end(agent, check.turn_end))
         self._store.records[agent.id] = record._replace(check=check, reruns=0)
 
     async def _replace_lapsed_results(self) -> None:

@@ -12,6 +12,7 @@ from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.git.check import MAX_TRIES, CheckState, WorkCheck
 from sot_tui.fleet.checks.check_file import open_check_file
+from sot_tui.fleet.merges import MergedTask  # noqa: TC001  (decoding uses it)
 from sot_tui.work.checks.values import CheckDetails, CheckReport
 
 if TYPE_CHECKING:
@@ -55,13 +56,14 @@ class CheckRecord(NamedTuple):
 
     def with_result(self, report: CheckReport) -> CheckRecord:
         names = ("state", "summary", "branch", "base", "commit", "changed_tests", "conflicts", "project_has_none")
-        found = {name: getattr(report.check, name) for name in names}
-        return self._replace(check=self.check._replace(**found, evidence=report.check.evidence), details=report.details)
+        found = {name: getattr(report.check, name) for name in (*names, "evidence", "doubts")}
+        return self._replace(check=self.check._replace(**found), details=report.details)
 
 
 class StoredChecks(NamedTuple):
     records: tuple[CheckRecord, ...] = ()
     requests: tuple[CheckRequest, ...] = ()
+    merged: tuple[tuple[str, MergedTask], ...] = ()
 
 
 def _parse(fields: dict[str, Any]) -> StoredChecks:
@@ -106,10 +108,12 @@ class CheckStore:
                     raise RefusedError(error.message) from error
                 self.records = {record.agent: record for record in self._saved.records}
                 self.requests = {request.folder: request for request in self._saved.requests}
+                self._core.update_fleet(merged_tasks=dict(self._saved.merged))
 
     async def save(self) -> None:
         async with self._lock:
-            current = StoredChecks(tuple(self.records.values()), tuple(self.requests.values()))
+            merged = tuple(self._core.fleet.merged_tasks.items())
+            current = StoredChecks(tuple(self.records.values()), tuple(self.requests.values()), merged)
             if current != self._saved:
                 # As ASCII text, because a path that is not UTF-8 has no form in strict JSON.
                 fields = {"checks": json.dumps(json_values.encode_value(current))}

@@ -29,7 +29,8 @@ def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
         is_cancelled=reporter.is_cancelled,
     )
     earlier = decode_value(CheckDetails, task["earlier"], lenient=True)
-    return TurnCheck(context, task["folder"], earlier, task["time_limit"]).run(reuse_pass=task["reuse_pass"])
+    check = TurnCheck(context, task["folder"], earlier, task["time_limit"])
+    return check.run(reuse_pass=task["reuse_pass"], task_period=task.get("task_period"))
 
 
 if __name__ == "__main__":

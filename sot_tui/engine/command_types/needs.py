@@ -104,6 +104,13 @@ class AnswerAgentRequest(
 
 
 @frozen
+class AllowRequests(Command[CommandOutcome], name="allow_requests", access=USER_ONLY, if_refused="nothing was allowed"):
+    """Allow the commands of these requests once, each when fewer than `max_working` agents work."""
+
+    ids: tuple[str, ...]
+
+
+@frozen
 class KeyboardOnlyDialogs(CommandResult):
     """The open dialogs that can be answered only by pressing keys in an agent's terminal.
 

@@ -90,6 +90,8 @@ def _describe_doubts(context: CommandContext, preview: MergePreview) -> str:
         check, review = get_current_check(agent, context.home.clock.now()), fleet.reviews.get(agent.work_folder)
         if check and check.state in {CheckState.FAILED, CheckState.BASE_FAILS}:
             doubts.append("Its last check failed")
+        elif check and check.held:
+            doubts.append(f"It {check.held}")
         elif check and check.changed_tests:
             doubts.append("It passed with changed tests")
         if count := review and review.open_findings:

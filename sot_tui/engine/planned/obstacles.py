@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, SETUP, TRUST, PlanWarning
+from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, REFUSAL, SETUP, TRUST, PlanWarning
+from sot_tui.fleet.terminals import ACTIVE_PHASES
+from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.setup import services
 from sot_tui.work.working_copy import question
 
@@ -21,7 +24,25 @@ if TYPE_CHECKING:
 
 
 def list_obstacles(core: EngineCore, environ: Mapping[str, str], task: PlannedTask) -> tuple[PlanWarning, ...]:
-    return *_examine_agent(environ, task), *_examine_project(task), *_examine_machine(core)
+    return *_examine_agent(environ, task), *_examine_project(task), *_examine_machine(core), *_list_refusals(core, task)
+
+
+def _list_refusals(core: EngineCore, task: PlannedTask) -> Iterator[PlanWarning]:
+    """Yield what would refuse the task if it started now."""
+    fleet = core.fleet
+    if any(row.root == task.folder and row.phase in ACTIVE_PHASES and not row.beside for row in fleet.rows.values()):
+        yield PlanWarning(
+            REFUSAL, "Its folder is in use, so it cannot start there", "End that agent, or use a worktree"
+        )
+    if os.path.realpath(paths.tui_state_folder(core.environ)).startswith(f"{task.folder}/"):
+        yield PlanWarning(REFUSAL, "Its folder holds sot-tui's own files, so it cannot start there", "Choose another")
+    if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+        yield PlanWarning(REFUSAL, "The address book is unreadable, so no agent can start", "Run sot-tui doctor")
+    for fault in fleet.faults:
+        if fault.duty in {"rows", "prompts", "checks", "continuing"}:
+            yield PlanWarning(
+                REFUSAL, f"Tasks may fail to start or to be checked: {fault.sentence}", "Run sot-tui doctor"
+            )
 
 
 def _examine_agent(environ: Mapping[str, str], task: PlannedTask) -> Iterator[PlanWarning]:

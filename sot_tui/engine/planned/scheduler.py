@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from functools import cache
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
@@ -16,9 +17,10 @@ from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.planned import readiness
+from sot_tui.fleet.planned import permissions, readiness
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import UsagePlan, format_local_time
 
 if TYPE_CHECKING:
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.planned.task_file import StoredTask
+    from sot_tui.fleet.planned.values import PlannedTask
 
 WARM_UP_SECS = 5.0
 """How long a new engine waits to learn which agents work and which accounts are at their limit."""
@@ -79,12 +82,15 @@ class TaskScheduler:
     def _decide(self, waiting: list[StoredTask]) -> list[StoredTask]:
         """Return each waiting task as it is to be: starting, or with what it waits for."""
         now, decided = self._clock.now(), []
-        free = max(0, self._judge.count_free_places() - len(self._list_tasks(STARTING)))
+        free = max(0, self._judge.count_free_places() - len(self._list_tasks(STARTING)) - len(self._core.fleet.allowed))
         unstarted = {task.folder for task in self._core.fleet.planned.values()}
         judge, describe_limit = cache(self._judge.judge_time_or_predecessor), cache(self._describe_limit)
+        running = self._list_tasks(RUNNING)
         for stored in waiting:
             task = stored.task
             verdict = ConditionVerdict() if task.when.folder in unstarted else judge(task.when)
+            if verdict.is_met and task.when.kind and (reason := self._explain_permission_hold(task, running)):
+                verdict = ConditionVerdict(obstacle=reason)
             note = verdict.obstacle and f"held: {verdict.obstacle}"
             if verdict.is_met and not (note := task.when.kind and describe_limit(task.agent, stored.login)):
                 free -= 1
@@ -100,6 +106,11 @@ class TaskScheduler:
                 task = task._replace(note=note, is_held=bool(verdict.obstacle), held_since=held_since)
                 decided.append(stored._replace(task=task))
         return decided
+
+    def _explain_permission_hold(self, task: PlannedTask, running: list[StoredTask]) -> str:
+        fleet, sort = self._core.fleet, attrgetter("agent", "project", "arguments")
+        peers = (get_roster(fleet).find_in_terminal(one.row) for one in running if sort(one.task) == sort(task))
+        return permissions.explain_permission_hold(fleet, task, filter(None, peers), self._clock.now())
 
     def _describe_limit(self, agent: str, login: str) -> str:
         now, plan = self._clock.now(), UsagePlan(agent, login)

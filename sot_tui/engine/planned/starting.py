@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.errors import RefusedError, SotError, UnreadableError, describe_error
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CreateRow, EventTopic
 from sot_tui.engine.commands import CommandContext
@@ -70,7 +70,10 @@ class TaskStart:
             await self._save(self._stored._replace(owns_folder=True))
         row = await self._start_agent()
         agent_id = make_terminal_agent_id(row)
-        await core.get(AutoContinuer).enable(agent_id)
+        try:
+            await core.get(AutoContinuer).enable(agent_id)
+        except UnreadableError as error:
+            self._log(f"it will not continue after a limit: {error.message}", good=False)
         if task.name:
             marks = UserPreferencesFile(core.home, core.environ)
             await core.pool.run(partial(marks.update_preferences, agent_id, {"name": task.name}))
@@ -99,7 +102,10 @@ class TaskStart:
             request = replace(request, root=root)
             for warning in warnings:
                 self._log(warning, good=False)
-            await core.get(CheckStore).request_checks(task.folder, task.tries)
+            try:
+                await core.get(CheckStore).request_checks(task.folder, task.tries)
+            except RefusedError as error:
+                self._log(f"it will not be checked: {error.message}", good=False)
         if task.review:
             await core.get(ReviewerService).request(task.folder, after_check=True)
         request = replace(request, size=self._stored.size, title=task.list_title)

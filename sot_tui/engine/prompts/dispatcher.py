@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import os
 import re
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.client import (
     PROMPT_CHARS,
     UNSENT_PROMPT,
@@ -96,7 +96,8 @@ class PromptDispatcher:
         """Deliver queued prompts until cancelled."""
         rows = await self._terminals.wait_for_rows()
         await self._queues.load()
-        await self._hand_overs.load()
+        with suppress(UnreadableError):  # the hand-overs report it, and none goes on
+            await self._hand_overs.load()
         self._rows, self._routes = rows, PromptRouter(self._core, rows, self._sessions, self.plugins, self._work)
         stop_listening = self._core.subscribe_to_changes(self._changed.set)
         try:

@@ -61,7 +61,10 @@ def start_daemon(
 
 
 def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
-    """Start a daemon on behalf of a caller on another machine, unless one is listening. Raises SotError and OSError."""
+    """Start a daemon unless one is listening. Raises SotError and OSError.
+
+    One that another machine asked for stays. Any other exits once nothing needs it.
+    """
     if _get_socket_listener_pid(home, environ) is not None:
         return
     if reason := user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
@@ -71,9 +74,9 @@ def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
     ):
         return  # one was starting
     login = environment_origin.resolve_agent_environment(home, environ, 0)
-    daemon = start_daemon(
-        home, {name: login[name] for name in login.keys() - _SSH_VARIABLES}, _find_daemon_command(), ()
-    )
+    args = () if environ.keys() & _SSH_VARIABLES and "SSH_TTY" not in environ else ("--while-rows",)
+    kept = {name: login[name] for name in login.keys() - _SSH_VARIABLES}
+    daemon = start_daemon(home, kept, _find_daemon_command(), args)
     _wait_for_new_engine(home, environ, daemon_lock.DaemonLockHolder(""), daemon)
 
 

@@ -45,7 +45,7 @@ def list_passed_agents(fleet: Fleet, repository: str, now: float) -> list[AgentV
     passed = {
         agent: check.merge_order
         for agent, check in checks.items()
-        if check and check.state is CheckState.PASSED and check.base and check.repository == repository
+        if check and check.has_passed and check.base and check.repository == repository
     }
     return sorted(passed, key=passed.__getitem__)
 

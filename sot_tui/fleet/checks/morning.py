@@ -34,6 +34,7 @@ class TaskOutcome(Enum):
     PASSED = "passed"
     FAILED = "failed"
     ASKS = "asks"
+    UNFINISHED = "unfinished"
     STOPPED = "stopped"
     BASE_FAILS = "on a failing base"
     UNCHECKED = "not checked"
@@ -78,6 +79,8 @@ def find_result(agent: AgentView, now: float) -> TaskResult | None:
         return TaskResult(agent, TaskOutcome.NOT_STARTED, task.held_since, task.describe_wait(now))
     if check := get_current_check(agent, now):
         outcome = TaskOutcome.WORKING if check.will_retry else _BY_CHECK.get(check.state, TaskOutcome.UNCHECKED)
+        if check.held:
+            outcome = TaskOutcome.ASKS if check.turn_end.asks else TaskOutcome.UNFINISHED
         return TaskResult(agent, outcome, check.finished_at, explain_check(check))
     status, row = agent.status(now), agent.row
     if status.state is State.DONE and agent.check and not agent.stuck_queue:  # its check is about to begin
@@ -86,6 +89,8 @@ def find_result(agent: AgentView, now: float) -> TaskResult | None:
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, status.summary)
     if agent.stuck_queue:
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.paused)
+    if agent.check and row and row.task and status.state not in _BY_STATE:  # its turn was stopped, or never came
+        return TaskResult(agent, TaskOutcome.STOPPED, status.since or row.started, status.summary)
     if status.state not in _BY_STATE or not agent.is_local:
         return None
     return TaskResult(agent, _BY_STATE[status.state], status.since or 0.0, status.summary)

@@ -22,22 +22,34 @@ def describe_check(check: WorkCheck | None) -> str:
         return f"try {check.attempt + 1} of {check.tries}"
     if check.state is CheckState.AFTER_TURN and check.has_tries_left:
         return f"try {check.attempt} of {check.tries}"
-    return f"passed · {notes[0][0]}" if (notes := _list_notes(check)) else _WORDS.get(check.state, "")
+    if check.state is CheckState.PASSED and not check.held and (notes := _list_notes(check)):
+        return f"passed · {notes[0][0]}"
+    return check.held or _WORDS.get(check.state, "")
 
 
 def _list_notes(check: WorkCheck) -> list[tuple[str, str]]:
     """Return what qualifies a pass, in a few words and in full. The most important comes first."""
     evidence, notes = check.evidence, []
-    if check.changed_tests:
+    if strays := ", ".join(check.doubts.main_checkout_changes):
+        notes.append(("main checkout changed", f"Changed in the main checkout while it worked: {strays}"))
+    if check.changed_tests and not check.doubts.lost_tests:
         notes.append(("tests changed", f"Changed {', '.join(check.changed_tests)}"))
     if evidence.first_failure:
         notes.append(("second run", f"Its first run failed: {evidence.first_failure}"))
     return notes
 
 
+def _explain_hold(check: WorkCheck) -> str:
+    if not check.held:
+        return ""
+    end, lost = check.turn_end, ", ".join(check.doubts.lost_tests)
+    causes = (end.hanging_command and f"Still running: {end.hanging_command}", lost and f"Tests lost in {lost}")
+    return " · ".join(filter(None, (end.answer_end, *causes) if end.asks else (*causes, end.answer_end)))
+
+
 def explain_check(check: WorkCheck) -> str:
     """Return what the user should look at: the failure, or what a pass does not cover."""
-    parts = (check.summary, *(text for _, text in _list_notes(check)), check.evidence.warning)
+    parts = (_explain_hold(check) or check.summary, *(text for _, text in _list_notes(check)), check.evidence.warning)
     return ". ".join(filter(None, parts))
 
 
@@ -52,6 +64,9 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "at": format_timestamp(check.at) if check.at else None,
         "commit": check.commit or None,
         "changed_tests": list(check.changed_tests),
+        "held": check.held or None,
+        "lost_tests": list(check.doubts.lost_tests),
+        "main_checkout_changes": list(check.doubts.main_checkout_changes),
         "first_failure": check.evidence.first_failure or None,
         "warning": check.evidence.warning or None,
         "conflicts": None if check.conflicts is None else list(check.conflicts),

@@ -109,6 +109,8 @@ def judge_predecessor(fleet: Fleet, condition: StartCondition, agent: AgentView,
         if check.conflicts == () and check.state in {CheckState.PASSED, CheckState.NOT_RUN}:  # it may have no check
             return ConditionVerdict(is_met=True)
         stop = "still has a conflict" if check.conflicts else _CHECK_STOPS.get(check.state, "")
+    elif check and check.held:
+        stop = check.held
     elif check and (check.state is CheckState.PASSED or check.project_has_none) and condition.kind == AFTER:
         return ConditionVerdict(is_met=True, repository=check.repository, base=check.branch, stack_on=check.commit)
     elif check and (condition.kind == AFTER or check.state is not CheckState.NOT_RUN):

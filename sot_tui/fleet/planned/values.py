@@ -87,7 +87,7 @@ class PlanWarning(NamedTuple):
     """The line of the list that it is about."""
 
 
-TRUST, MODE, SETUP, CHECK, MACHINE = "trust", "mode", "set-up", "check", "machine"
+TRUST, MODE, SETUP, CHECK, MACHINE, REFUSAL = "trust", "mode", "set-up", "check", "machine", "refusal"
 NESTING, PROSE, OUTWARD, RED_TEST, COMMAND, FILES = "nesting", "prose", "outward", "red test", "command", "files"
 """The values of `PlanWarning.topic`."""
 DOUBTS = frozenset({NESTING, PROSE})

@@ -49,6 +49,8 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
             else 0
         )
         summary = _describe_limit(agent, now) + f", with {others} more" * bool(others)
+    elif fleet.allowed and fleet.has_allowed(agent.all_requests):
+        summary = f"Allowed, and waits for a place: {summary}"
     elif agent.stuck_queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
         queue = agent.stuck_queue
         summary = f"a prompt was not delivered: {queue.waiting}" if queue.waiting else queue.paused

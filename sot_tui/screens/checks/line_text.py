@@ -13,7 +13,7 @@ from sot_tui.screens.widgets.lines import StyledTextSpan
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
 
-_SHORT = {"check failed": "failed", "base fails too": "base fails"}
+_SHORT = {"check failed": "failed", "base fails too": "base fails", "asks a question": "asks"}
 
 
 def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> list[StyledTextSpan]:
@@ -34,14 +34,14 @@ def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> lis
 def format_check_summary(line: AgentListEntry, now: float) -> str:
     """Return what to show in place of the agent's answer, or ""."""
     check = get_current_check(line.agent, now)
-    is_shown = check and check.needs_a_look and check.state is not CheckState.NOT_RUN
+    is_shown = check and check.needs_a_look and (check.held or check.state is not CheckState.NOT_RUN)
     return explain_check(check) if check and is_shown and line.why in {None, AttentionReason.DONE} else ""
 
 
 def is_told_by_check(line: AgentListEntry, now: float) -> bool:
     """Return whether a line needs no summary: its check has passed, and the pane shows the answer to its task."""
     check = get_current_check(line.agent, now) if line.has_result else None
-    return check is not None and check.state is CheckState.PASSED and not line.agent.pull_request.pull
+    return check is not None and check.has_passed and not line.agent.pull_request.pull
 
 
 def prefers_pull_request(line: AgentListEntry, now: float) -> bool:

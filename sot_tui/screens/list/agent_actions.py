@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import SetAwayMode
+from sot_tui.engine.client import AllowRequests, SetAwayMode
+from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.screens import show
 from sot_tui.screens.action_group import ActionGroup, in_worker
@@ -54,6 +55,24 @@ class AgentActions(ActionGroup):
             await self.selection.selected_agent_machine_state.set_snoozed(line.agent, snoozed=snooze),
             success,
         )
+
+    @in_worker("answer")
+    async def action_allow_all(self) -> None:
+        from sot_tui.screens.dialogs.confirm import ConfirmDialog
+
+        line, machine = self.selection.get_selected_entry_or_raise(), self.selection.selected_agent_machine_state
+        if not (asked := list_identical_requests(machine.fleet, line.agent)):
+            return
+        first = asked[0][1]
+        facts = (
+            ("Command", first.command),
+            ("Rights", "More than these agents have now" if first.escalates else "Those that these agents have now"),
+            ("Then", "They go on in turn, within max_working"),
+        )
+        dialog = ConfirmDialog(machine, f"Allow this once for {len(asked)} tasks?", facts, "Allow all")
+        if await self._screen.push_screen_and_await_result(dialog):
+            ids = tuple(request.id for _, request in asked)
+            machine.show_command_result(await machine.client.run_command(AllowRequests(ids)))
 
     @in_worker("away")
     async def action_away(self) -> None:

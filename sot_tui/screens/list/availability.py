@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values import EngineRole, State
@@ -49,10 +50,10 @@ _FOR_MARKED = frozenset({"reply", "merge", "end"})
 _NEED_ADDRESS = frozenset({"messages", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "mark_seen"}
 _NEED_AGENT |= {"interrupt", "review", "feedback"}
-_NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "details"}
+_NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "allow_all", "details"}
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 _MOST_USEFUL = {
-    State.BLOCKED: "open next_waiting reply snooze",
+    State.BLOCKED: "allow_all open next_waiting reply snooze",
     State.DONE: "reply changes merge mark_seen open next_waiting",
     State.ERROR: "open reply next_waiting snooze",
     State.LIMITED: "account open next_waiting",
@@ -193,6 +194,8 @@ class ActionAvailability:
         agent = line.agent
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
+        if name == "allow_all":
+            return "" if list_identical_requests(fleet, agent)[1:] else "No other task asks for the same command"
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.caption}"
         if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not can_write_to(line)):

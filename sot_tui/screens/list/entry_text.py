@@ -104,7 +104,8 @@ def _format_states(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bo
     tail = [StyledTextSpan(context, "strong")] if context else []
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line)
-    tail += [] if badge else format_check_badge(line, now, narrow=narrow)
+    check = [] if badge else format_check_badge(line, now, narrow=narrow)
+    tail += [StyledTextSpan(",", "second")] * bool(check and tail and not narrow) + check
     if fleet.hand_overs and line.agent.workspace_id in fleet.hand_overs:
         tail.append(StyledTextSpan(" handing over", "second"))
     tail += status_text.format_review_badge(fleet, line, is_crowded=narrow and bool(tail))

@@ -37,6 +37,8 @@ _CHECK_WORDS = {CheckState.PASSED: "to review", CheckState.FAILED: "failed", Che
 def _name_need(entry: overview.AgentListEntry) -> str:
     word = _NEED_WORDS.get(entry.why, "stopped") if entry.why else ""
     check = entry.check if entry.why is AttentionReason.DONE else None
+    if check and check.held:
+        return "ask" if check.turn_end.asks else "unfinished"
     return _CHECK_WORDS.get(check.state, word) if check else word
 
 

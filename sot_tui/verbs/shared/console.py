@@ -1,7 +1,7 @@
 """Output, error reporting and caller identification for the subcommands.
 
 stdout carries data and stderr diagnostics (RES-01, RES-02). Both are written straight to their descriptors. A pipe gets
-the bytes unchanged; on a terminal, control characters in untrusted text are escaped.
+no escape sequence; on a terminal, all control characters in untrusted text are escaped.
 """
 
 from __future__ import annotations
@@ -29,10 +29,14 @@ _ADVICE = {
 
 
 def write_stdout(text: str | bytes) -> None:
-    """Write text to stdout. Raises StdoutWriteError if it cannot be written in full."""
+    """Write text to stdout. Raises StdoutWriteError if it cannot be written in full.
+
+    Bytes are mail, which the protocol passes to a pipe unchanged.
+    """
     decoded = text if isinstance(text, str) else text.decode("utf-8", "surrogateescape")
     try:
-        _write_text_to_descriptor(OUT, sanitize_for_stdout(decoded))
+        is_exact = isinstance(text, bytes) and not os.isatty(OUT)
+        _write_text_to_descriptor(OUT, decoded if is_exact else sanitize_for_stdout(decoded))
     except OSError as error:
         pipe_closed = isinstance(error, BrokenPipeError)
         raise StdoutWriteError(f"the output could not be written: {error.strerror}", quiet=pipe_closed) from error

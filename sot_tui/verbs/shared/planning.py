@@ -8,8 +8,8 @@ from contextlib import ExitStack
 from sot_tui.agents import catalog
 from sot_tui.agents.prompting.prompt_file import read_prompt_file
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base import user_input
-from sot_tui.base.errors import ExitCode, RefusedError, SotError, UsageError
+from sot_tui.base import runner, user_input
+from sot_tui.base.errors import ExitCode, RefusedError, SotError, UsageError, describe_error
 from sot_tui.base.json_values import JsonDecodingError, decode_stored_or_none, decode_value, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line, sanitize_lines
@@ -18,6 +18,7 @@ from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import format_condition, parse_condition
 from sot_tui.fleet.planned.task_list import MEANINGS, NESTINGS, RUNS, ListedTask, ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import PlannedTask, PlanWarning, parse_tries
+from sot_tui.setup import services
 from sot_tui.verbs.machines import remote_agents, remote_spawn
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.wire.local_engine import LocalEngineClient
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
     from sot_tui.wire.machines.stored import RemoteMachine
 
+_DAEMON_START_SECS = 90.0
 _REMEDIES = {
     topics.NESTING: "Say which: --nested details, or --nested followers",
     topics.PROSE: f"To go on, give --run with {' or '.join(RUNS)}; --skip {{}} leaves it out",
@@ -81,7 +83,7 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
         session = (
             connections.enter_context(remote_agents.open_remote_daemon_session(home, machine)) if machine else None
         )
-        engine: LocalEngineClient | RemoteDaemonSession = session or LocalEngineClient(home, os.environ)
+        engine: LocalEngineClient | RemoteDaemonSession = session or _connect_or_start_daemon(home)
         fields["root"] = (
             remote_spawn.resolve_remote_folder_and_args(session, request)[0]
             if session
@@ -102,6 +104,17 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
     done = f"Planned {count} task{'s' * (count > 1)}{there and f' on {there}'}. To cancel: sot-tui despawn {cancel}"
     print_result(sanitize_line(name_machine(done, there)))
     return ExitCode.OK
+
+
+def _connect_or_start_daemon(home: CommHome) -> LocalEngineClient:
+    if not LocalEngineClient(home, os.environ).endpoint and (sotd := services.find_sotd_executable()):
+        try:
+            started = runner.run_program([sotd, "stdio-bridge", "--start"], _DAEMON_START_SECS)
+        except OSError as error:
+            raise RefusedError(f"the daemon could not be started: {describe_error(error)}") from error
+        if started.code:
+            raise RefusedError(started.stderr.decode(errors="replace").strip().removeprefix("sotd: "))
+    return LocalEngineClient(home, os.environ)
 
 
 def _read_list(args: ParsedArgs, *, is_local: bool) -> TaskList | None:

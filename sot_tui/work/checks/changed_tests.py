@@ -29,6 +29,14 @@ _SKIP = r"[.@]([Ss]kip|xfail|only|Disabled|Ignore)|#\[ignore|(^|[^a-z])x(it|desc
 _TEST_SETTING = r'"(test|check|lint)[^"]*" *:|addopts|testpaths'
 
 
+def is_test_path(name: str) -> bool:
+    return bool(_TEST.search(name))
+
+
+def is_runner_setting(name: str) -> bool:
+    return bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name))) or os.path.basename(name) in _MANIFESTS
+
+
 def find_changed_tests(top: str, command: str, base: str, tree: str, earlier: CheckDetails) -> tuple[str, ...]:
     """Compare the passing `tree` with its `base`, and with the tree that failed before it. Raises RefusedError.
 

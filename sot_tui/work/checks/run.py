@@ -5,20 +5,25 @@ No file, index or ref of the user's changes, no git hook runs, and only approved
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.check import CheckState, PassEvidence, WorkCheck
+from sot_tui.base.git.check import CheckState, PassEvidence, WorkCheck, WorkDoubts
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import checkout, git, project
-from sot_tui.work.branches import stacked
+from sot_tui.work.branches import landed, stacked
 from sot_tui.work.checks import inputs
 from sot_tui.work.checks.changed_tests import find_changed_tests
+from sot_tui.work.checks.lost_tests import find_lost_tests
 from sot_tui.work.checks.output import SUMMARY_CHARS, pick_failure_line
+from sot_tui.work.checks.stray_files import list_main_checkout_changes
 from sot_tui.work.checks.values import CheckInputs, CheckReport
 from sot_tui.work.conflict_forecast import MAX_LISTED_PATHS
 from sot_tui.work.merge import locking, passed_trees, plan as plans, prompts, uncommitted, wording, workbench
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.merge.dry_run import TrialMergeResult
+from sot_tui.work.timed_process import GitReader
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
@@ -41,11 +46,15 @@ class TurnCheck:
         self._commands: dict[MergeStage, str] = {}
         self._conflict = self._conflict_prompt = ""
 
-    def run(self, *, reuse_pass: bool) -> CheckReport:
-        """Return the result. Its state is still CHECKING if it was cancelled or gave way to a merge."""
+    def run(self, *, reuse_pass: bool, task_period: tuple[float, float] | None = None) -> CheckReport:
+        """Return the result. Its state is still CHECKING if it was cancelled or gave way to a merge.
+
+        `task_period` is when the turn began (0 if unknown) and ended, if the work is a task and not a conversation.
+        """
         try:
             with locking.lock_repository(self._caller, git.find_common_git_folder(self._folder), gives_way=True):
                 plan = self._plan_work()
+                self._check = self._check._replace(doubts=self._find_doubts(plan, task_period))
                 if plan is None:
                     return self._report(CheckState.NO_CHANGES, "It has no changes to merge")
                 if not reuse_pass:
@@ -82,6 +91,23 @@ class TurnCheck:
             commits = plan.commits._replace(start=plan.commits.fork, behind=0)
             return plan._replace(commits=commits, result=TrialMergeResult(tree))
         return plan if plan.changes else None
+
+    def _find_doubts(self, plan: MergePlan | None, task_period: tuple[float, float] | None) -> WorkDoubts:
+        check, earlier, doubts = self._check, self._earlier, WorkDoubts()
+        if task_period and not self._details.inputs.is_main_checkout:
+            strays = list_main_checkout_changes(check.repository, *task_period) if task_period[0] else ()
+            is_new = landed.has_commit_made_on_branch(GitReader(self._folder), check.branch) is False
+            doubts = WorkDoubts(plan is None and is_new, main_checkout_changes=strays)
+        if plan is None:
+            return doubts
+        lost = find_lost_tests(plan.source.path, plan.commits.start, plan.result.tree)
+        if not lost and earlier.failed_tree and earlier.failed_base == plan.commits.start:
+            with suppress(RefusedError):  # git has dropped that tree
+                lost = find_lost_tests(plan.source.path, earlier.failed_tree, plan.result.tree)
+        if not lost and earlier.work_tree == self._details.work_tree:
+            lost = earlier.lost_tests
+        self._details = self._details._replace(lost_tests=lost)
+        return doubts._replace(lost_tests=lost)
 
     def _check_plan(self, plan: MergePlan) -> CheckReport:
         top, tree, base = plan.source.path, plan.result.tree, plan.commits.start

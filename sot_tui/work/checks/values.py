@@ -35,6 +35,7 @@ class CheckDetails(NamedTuple):
     failed_base: str = ""
     changed_tests: tuple[str, ...] = ()
     has_passed: bool = False
+    lost_tests: tuple[str, ...] = ()
     evidence: PassEvidence = PassEvidence()
     """That of `work_tree`'s last pass. It outlasts a move of the base."""
 

@@ -74,7 +74,7 @@ def test_list_when_a_summary_looks_like_an_entry_then_a_terminal_shows_one_line(
     assert f"[working] {summary}".replace("\n", "␊") in seen.decode()
 
 
-def test_list_when_the_registry_holds_hostile_text_then_a_terminal_gets_signs_and_a_pipe_the_bytes(
+def test_list_when_the_registry_holds_hostile_text_then_neither_a_terminal_nor_a_pipe_gets_an_escape(
     joined: CliSandbox,
 ) -> None:
     book = joined.read_registry()
@@ -84,7 +84,7 @@ def test_list_when_the_registry_holds_hostile_text_then_a_terminal_gets_signs_an
     joined.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
     code, out, _ = joined.run("list")
     assert code == 0
-    assert f"[working] {HOSTILE}".encode() in out
+    assert f"[working] {HOSTILE}".replace("\x1b", "␛").replace("\x9b", "\ufffd").encode() in out
     code, seen = joined.run_on_terminal("list")
     assert code == 0
     assert b"\x1b" not in seen

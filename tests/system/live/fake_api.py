@@ -60,6 +60,8 @@ class FakeModelApi:
         """Tool calls that answer the next turns, whatever the prompt."""
         self.reply = REPLY
         """The text sent to Codex when no tool is called."""
+        self.replies: dict[str, str] = {}
+        """Another text for each conversation that contains its key."""
         self.request_times: list[float] = []
         self.replies_allowed = threading.Event()
         """Clear this to hold back replies."""
@@ -102,7 +104,9 @@ class FakeModelApi:
                 elif kind == "messages" and not request.get("stream"):
                     self._json(_message(request))
                 else:
-                    self._stream(_events(kind, request, call, api.reply, is_long=slow > 0), slow)
+                    usual = api.reply if kind == "responses" else REPLY
+                    reply = next((text for key, text in api.replies.items() if key in json.dumps(turns)), usual)
+                    self._stream(_events(kind, request, call, reply, is_long=slow > 0), slow)
 
             def end_headers(self) -> None:
                 for name, value in plan.headers().items():
@@ -176,7 +180,7 @@ def _events(
     kind: str, request: dict[str, Any], call: ToolCall | None, reply: str, *, is_long: bool
 ) -> list[dict[str, Any]]:
     if kind == "messages":
-        return _claude_events(request, call, is_long=is_long)
+        return _claude_events(request, call, reply, is_long=is_long)
     return _codex_events(call, reply) if kind == "responses" else _gemini_events(call)
 
 
@@ -220,7 +224,9 @@ def _message(request: dict[str, Any]) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def _claude_events(request: dict[str, Any], call: ToolCall | None, *, is_long: bool = False) -> list[dict[str, Any]]:
+def _claude_events(
+    request: dict[str, Any], call: ToolCall | None, reply: str, *, is_long: bool
+) -> list[dict[str, Any]]:
     paragraphs = [f"\n\nParagraph {number} of a slow answer." for number in range(4)] if is_long else []
     stop = "tool_use" if call else "end_turn"
     return [
@@ -228,7 +234,7 @@ def _claude_events(request: dict[str, Any], call: ToolCall | None, *, is_long: b
         {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},
         *(
             {"type": "content_block_delta", "index": 0, "delta": {"type": "text_delta", "text": text}}
-            for text in (REPLY, *paragraphs)
+            for text in (reply, *paragraphs)
         ),
         {"type": "content_block_stop", "index": 0},
         *(_claude_tool_events(call) if call else []),

@@ -49,6 +49,7 @@ class ConversationSummary(NamedTuple):
     usage: SessionUsage = NO_USAGE
     turn_started: float = 0.0
     continues_at_reset: bool = False
+    answer_end: str = ""
 
     @property
     def name_or_first_prompt(self) -> str:
@@ -75,6 +76,7 @@ class ConversationSummary(NamedTuple):
             title=wording.unwrap_hand_over_title(session.title or self.name_or_first_prompt),
             activity=self.current_activity_text if is_current and session.report.state != IDLE else "",
             answer=self.answer if self.turn == DONE else "",
+            answer_end=self.answer_end if self.turn == DONE and self.answer else "",
             finished=self.since if self.turn == DONE and is_current else 0.0,
             turn_started=self.turn_started if is_current else 0.0,
         )
@@ -103,8 +105,10 @@ class ConversationSummary(NamedTuple):
 
     def with_assistant_message(self, markdown: str, now: float) -> ConversationSummary:
         """Record a message from the agent as its latest answer."""
-        message = wording.markdown_to_one_line(markdown)
-        return self.with_turn_started_if_idle(now)._replace(answer=message, last_step=message) if message else self
+        if not (message := wording.markdown_to_one_line(markdown)):
+            return self
+        summary = self.with_turn_started_if_idle(now)
+        return summary._replace(answer=message, last_step=message, answer_end=wording.quote_ending(markdown))
 
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Return the summary with a new tool call added to the calls that have no result yet."""

@@ -107,7 +107,7 @@ def merge_in_the_morning(window, count):
     window.wait_for_text(f"{count} passed  1 failed  1 asks  1 did not start")
     window.press("/")
     window.type("is:passed")
-    window.wait_for_text_gone("blog/stays")
+    window.wait_for_text_gone("stays")
     window.press("Enter", "Home", *["+", "j"] * count, "M")
     window.wait_for_text(f"Merge {count} tasks")
     window.wait_for_text("Yes, merge")

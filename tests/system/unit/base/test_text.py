@@ -75,7 +75,7 @@ def test_stdout_when_it_is_a_terminal_then_nothing_acts_on_it_and_stderr_goes_by
     assert text.sanitize_for_stdout(FOREIGN) == "a␛[2Jb\n c\n"
     assert text.sanitize_line_for_stdout(FOREIGN) == "a␛[2Jb␊ c␊"
     assert text.format_message_for_stdout(FOREIGN) == f"a␛[2Jb\n{INDENT} c\n"
-    assert text.sanitize_for_stderr(FOREIGN) == FOREIGN
+    assert text.sanitize_for_stderr(FOREIGN) == "a␛[2Jb\n\tc\n"
 
 
 def test_stderr_when_it_is_a_terminal_then_nothing_acts_on_it_and_stdout_goes_by_its_own(
@@ -83,7 +83,8 @@ def test_stderr_when_it_is_a_terminal_then_nothing_acts_on_it_and_stdout_goes_by
 ) -> None:
     only("stderr")
     assert text.sanitize_for_stderr(FOREIGN) == "a␛[2Jb\n c\n"
-    for shown in (text.sanitize_for_stdout, text.sanitize_line_for_stdout, text.format_message_for_stdout):
+    assert text.sanitize_for_stdout(FOREIGN + "\x9b1m") == "a␛[2Jb\n\tc\n\ufffd1m"
+    for shown in (text.sanitize_line_for_stdout, text.format_message_for_stdout):
         assert shown(FOREIGN) == FOREIGN
 
 

@@ -1,0 +1,92 @@
+"""Allows identical requests together. Each agent goes on when there is a place for it, ahead of planned tasks."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.doors.effects import ALLOW_ONCE
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.answers.screen_dialogs import read_screen_dialogs_as_requests
+from sot_tui.engine.client import AllowRequests, AnswerAgentRequest, CommandOutcome, EventTopic
+from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
+from sot_tui.engine.features import add_service
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet.needs import dialog_contains_text
+from sot_tui.fleet.planned.permissions import find_command_request
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import PendingAgentRequest
+
+_REACTION_POLLS, _REACTION_POLL_SECS = 50, 0.2
+
+
+class AllowedRequests:
+    """It stores nothing, so after a restart the requests that are left need the user again."""
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._added = core, asyncio.Event()
+        self._contexts: dict[str, CommandContext] = {}
+        """Who allowed each request, by its id."""
+
+    def add(self, context: CommandContext, ids: list[str]) -> None:
+        self._contexts |= dict.fromkeys(ids, context)
+        self._core.update_fleet(allowed=tuple(self._contexts))
+        self._added.set()
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        while True:
+            mark_healthy()
+            self._added.clear()
+            for request_id, context in list(self._contexts.items()):
+                try:
+                    await self._allow_in_turn(context, request_id)
+                finally:
+                    del self._contexts[request_id]
+                    self._core.update_fleet(allowed=tuple(self._contexts))
+            await self._added.wait()
+
+    def _find(self, request_id: str) -> tuple[AgentView, PendingAgentRequest] | None:
+        pairs = ((agent, find_command_request(agent)) for agent in get_roster(self._core.fleet))
+        return next(((agent, request) for agent, request in pairs if request and request.id == request_id), None)
+
+    async def _allow_in_turn(self, context: CommandContext, request_id: str) -> None:
+        core = self._core
+        while (found := self._find(request_id)) and core.get(ConditionJudge).count_free_places() <= 0:  # noqa: ASYNC110
+            await asyncio.sleep(POLL_SECS)
+        if not found:
+            return
+        agent, request = found
+        if not request.door:  # it is answered by keys, so the screen must show the command that was allowed
+            terminals, now = core.get(TerminalServices), core.home.clock.now()
+            dialogs = await read_screen_dialogs_as_requests(
+                terminals.dialogs, terminals.require_rows(), core.fleet, now
+            )
+            dialog = dialogs.get(agent.id)
+            if not (dialog and dialog_contains_text(dialog.lines, request.command) and self._find(request_id)):
+                return
+            request = dialog
+        if ALLOW_ONCE in request.effects:
+            await context.run_command(AnswerAgentRequest(request.id, (request.effects.index(ALLOW_ONCE) + 1,)))
+            for _ in range(_REACTION_POLLS):  # until then, its place would look free
+                if get_roster(core.fleet).refresh(agent).status(core.home.clock.now()).state is not State.BLOCKED:
+                    break
+                await asyncio.sleep(_REACTION_POLL_SECS)
+
+
+@command_handler(AllowRequests, log=EventTopic.ANSWER)
+async def _allow_requests(context: CommandContext, command: AllowRequests) -> CommandOutcome:
+    if not (ids := [one for one in command.ids if one in context.core.fleet.requests]):
+        raise RefusedError("Too late: those requests were settled")
+    context.get(AllowedRequests).add(context, ids)
+    return CommandOutcome(good=True, sentence=f"Allowed {len(ids)}. They go on in turn")
+
+
+add_service("allowed requests", lambda core, healthy: core.get(AllowedRequests).run(healthy))
