@@ -59,10 +59,10 @@ def _paint_later(compositor, full=False, **how):
 
 def _watched(run):
     @functools.wraps(run)
-    async def watched(threads, function):
+    async def watched(*args, **kwargs):
         _asked_at.append(at := time.monotonic())
         try:
-            return await run(threads, function)
+            return await run(*args, **kwargs)
         finally:
             _asked_at.remove(at)
 
