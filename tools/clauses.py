@@ -24,6 +24,7 @@ TABLE = ROOT / "docs" / "internals" / "clauses.md"
 PAGES = (ROOT / "docs" / "reference" / "protocol.md", ROOT / "docs" / "reference" / "notifier.md")
 PROOFS_PAGE = ROOT / "docs" / "internals" / "proofs.md"
 STATUS_KINDS = ("held", "missing", "out of scope")
+"""A row that names tests is held. Any other begins with its kind, and gives the reason."""
 
 _ID = r"[A-Z0-9]{3}-\d\d"
 _SECTION = re.compile(r"^## (\w+)\n\n(\d+) clauses?\b", re.MULTILINE)
@@ -74,14 +75,20 @@ def find_id_errors(table: str, pages: str) -> list[str]:
     return errors
 
 
+def split_status(status: str) -> tuple[str, str]:
+    """Return a row's kind, and its tests or reason."""
+    kind, _, reason = status.partition(": ")
+    return ("held", status) if status.startswith("tests/") else (kind, reason)
+
+
 def find_status_errors(rows: list[tuple[str, str]]) -> list[str]:
     """Return an error for each malformed status, and for each named test that does not exist."""
     errors: list[str] = []
     named = [(PROOFS_PAGE.name, test) for test in _TEST_REFERENCE.findall(read_page(PROOFS_PAGE))]
     for name, status in rows:
-        kind, _, rest = status.partition(": ")
+        kind, rest = split_status(status)
         if kind not in STATUS_KINDS or not rest.strip():
-            errors.append(f"{name}: the status is none of `held: test`, `out of scope: reason`, `missing: reason`")
+            errors.append(f"{name}: the status is none of a test, `out of scope: reason`, `missing: reason`")
         elif kind == "held":
             named += [(name, test.strip(" `")) for test in rest.split(",")]
     existing = collect_test_ids()
@@ -91,13 +98,13 @@ def find_status_errors(rows: list[tuple[str, str]]) -> list[str]:
 
 
 def record_rule_tests(name: str, tests: list[str]) -> None:
-    """Set a rule's status in the table to `held`, with these tests."""
+    """Write these tests into a rule's row of the table."""
     table = read_page(TABLE)
     if name not in dict(_ROW.findall(table)):
         raise SystemExit(f"there is no clause {name}")
     if not tests:
         raise SystemExit(f"name a test that covers {name}")
-    new_row = f"| {name} | held: {', '.join(tests)} |"
+    new_row = f"| {name} | {', '.join(tests)} |"
     TABLE.write_text(_ROW.sub(lambda row: new_row if row[1] == name else row[0], table), encoding="utf-8")
 
 
@@ -117,7 +124,7 @@ def main() -> int:
                 print(f"{name}  {status}  |  {rule_texts.get(name, '')}")
         return 0
     errors = find_id_errors(table, pages) + find_status_errors(rows)
-    kinds = Counter(status.partition(":")[0] for _, status in rows)
+    kinds = Counter(split_status(status)[0] for _, status in rows)
     counts = ", ".join(f"{kinds[kind]} {kind}" for kind in STATUS_KINDS)
     print(*errors, f"{len(rows)} clauses: {counts}; {len(errors)} errors", sep="\n")
     return 1 if errors else 0

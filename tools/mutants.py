@@ -431,8 +431,8 @@ Written by `make mutants`; do not edit. A mutant weakens one guard: it drops a c
 bound. It is *caught* when a test fails, and *accepted* when none does and [accepted.toml](accepted.toml) says why.
 "chosen by hand" is the list in `tools/mutations.py`.
 
-The table counts each file as it was when last tested; `python -m tools.mutants --write PATH` tests it again. Below the
-table are any survivors, by line and function.
+The table counts each file as it was when last tested; `python -m tools.mutants --write PATH` tests it again. A mutant
+that is neither caught nor accepted is listed below the table, by line and function.
 """
 
 
@@ -440,13 +440,12 @@ def _update_report(part: str, lines: Sequence[str]) -> None:
     """Replace one file's counts and survivors in the report, and keep those of other files."""
     document = REPORT_FILE.read_text(encoding="utf-8") if REPORT_FILE.exists() else ""
     counts = dict(re.findall(r"^\| ([^|]+) \| (\d[\d |]*) \|$", document, flags=re.MULTILINE))
-    kinds = [sum(outcome in line for line in lines) for outcome in (CAUGHT, ACCEPTED, SURVIVED)]
-    counts[part] = " | ".join(map(str, [len(lines), *kinds]))
+    counts[part] = " | ".join(str(sum(outcome in line for line in lines)) for outcome in (CAUGHT, ACCEPTED))
     old_sections = (section.partition("\n") for section in re.split(r"^## ", document, flags=re.MULTILINE)[1:])
     uncaught = {name: body.strip().splitlines() for name, _, body in old_sections}
     uncaught[part] = [line for line in lines if SURVIVED in line]
     names = [name for name in sorted(counts) if name == LISTED_SECTION or (ROOT / name).exists()]
-    table = ["| | mutants | caught | accepted | survived |", "| --- | ---: | ---: | ---: | ---: |"]
+    table = ["| | caught | accepted |", "| --- | ---: | ---: |"]
     table += [f"| {name} | {counts[name]} |" for name in names]
     sections = ["\n".join([f"## {name}", "", *uncaught[name]]) for name in names if uncaught.get(name)]
     REPORT_FILE.write_text("\n\n".join([_REPORT_INTRO.strip(), "\n".join(table), *sections]) + "\n", encoding="utf-8")

@@ -145,10 +145,8 @@ The `--help` text of every command. `sot-tui` without a command opens the [dashb
 | `SOT_RELAY_ENDPOINT` | the hub's endpoint; overrides `~/.config/sot/hosts.toml` |
 | `STEWARD_NTFY_URL`, `STEWARD_NTFY_TOKEN` | the ntfy topic and its token; add `_FILE` to read either from a file |
 
-Times are in seconds.
+Times are in seconds. `sot-tui --help-all` lists the commands by task, with a line about each.
 
-| Command | What it is for |
-|---|---|
 """
 _COMMANDS_FOOT = """
 `make docs` generates this page from each command's `--help`.
@@ -199,17 +197,11 @@ def _format_action_keys(action: actions.UserAction) -> str:
 
 
 def render_commands_page() -> str:
-    """Return the text of commands.md: an index, then each command's help."""
-    lines = (f"| [`{verb}`](#sot-tui-{verb}) | {summary} |\n" for verb, summary in cli.VERBS.items())
+    """Return the text of commands.md: an alphabetical index, then each command's help."""
+    index = ", ".join(f"[`{verb}`](#sot-tui-{verb})" for verb in sorted(cli.VERBS))
     usages = {f"sot-tui {verb}": import_module(cli.subcommand_module_name(verb)).USAGE for verb in cli.VERBS}
     sections = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
-    return (
-        _COMMANDS_HEAD
-        + "".join(lines)
-        + "| [`sotd`](#sotd) | the [daemon](../guide/daemon.md) |\n"
-        + "".join(sections)
-        + _COMMANDS_FOOT
-    )
+    return f"{_COMMANDS_HEAD}{index}, [`sotd`](#sotd)\n{''.join(sections)}{_COMMANDS_FOOT}"
 
 
 def render_socket_page() -> str:

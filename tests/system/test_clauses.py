@@ -20,10 +20,10 @@ GOOD = {
 
 3 clauses
 
-| id | standing |
+| id | tests |
 |---|---|
-| RUL-01 | held: tests/test_it.py::test_write |
-| RUL-02 | held: tests/test_it.py::test_write[twice] |
+| RUL-01 | tests/test_it.py::test_write |
+| RUL-02 | tests/test_it.py::test_write[twice] |
 {LAST_ROW}
 {LAST_SECTION}""",
     "reference/protocol.md": f"[RUL](clauses.md#rul)\n\n**RUL-01, RUL-02** Write first; see RUL-03.\n\n{LAST_RULE}",
