@@ -38,8 +38,8 @@ dashboard's message line, and the default is used.
 Changes apply within a few seconds of saving, also in a running daemon. Only `operator`, `agent_folders`, `ascii` and
 `mouse` need a restart. The table `[keys]` [rebinds keys](keys.md#changing-keys); put it last in the file.
 
-| Key | Type | Default | What it does |
-|---|---|---|---|
+| Key | Default | What it does |
+|---|---|---|
 """
 _SETTINGS_FOOT = """
 An example:
@@ -53,14 +53,6 @@ quiet_hours = "22:00-07:00"
 
 `make docs` generates this page from `sot_tui/base/config.py`.
 """
-_TYPES = {
-    SettingType.TEXT: "string",
-    SettingType.SWITCH: "`true` or `false`",
-    SettingType.COUNT: "a number",
-    SettingType.SECONDS: "seconds",
-    SettingType.HOURS: "hours",
-    SettingType.LINES: "list of strings",
-}
 
 
 _KEYS_HEAD = """\
@@ -158,11 +150,12 @@ def render_settings_page() -> str:
 
 
 def _format_setting_row(key: SettingSpec) -> str:
-    default = f"`{_format_toml_value(key.default)}`"
+    default = "`[]`" if key.kind is SettingType.LINES else f"`{_format_toml_value(key.default)}`"
+    if others := [f'`"{choice}"`' for choice in key.choices if choice != key.default]:
+        default += f" (or {', '.join(others)})"
     if key.variables:
         default = ", else ".join(f"`${name}`" for name in key.variables) + f", else {default}"
-    kind = " or ".join(f'`"{choice}"`' for choice in key.choices) or _TYPES[key.kind]
-    return f"| `{key.name}` | {kind} | {default} | {key.help} |\n"
+    return f"| `{key.name}` | {default} | {key.help} |\n"
 
 
 def _format_toml_value(value: str | float) -> str:

@@ -62,9 +62,17 @@ def format_result_cells(measurement: Measurement) -> tuple[str, ...]:
     ratio = ""
     if measurement.peer:
         times = compute_quartiles(compute_ratios(measurement))
-        ratio = "{1:.{3}f}× ({0:.{3}f} – {2:.{3}f})".format(*times, 2 if times.median >= 0.1 else 3)
-    reached = f"{'yes' if result.met else 'NO'}, {_format_number(result.value)}{result.unit}" if result else ""
-    return figure.name, f"{middle} ({low} – {high})", peer, ratio, figure.target, reached
+        ratio = "{1:.{3}f}× ({0:.{3}f}–{2:.{3}f})".format(*times, 2 if times.median >= 0.1 else 3)
+    reached = ("yes" if result.met else "NO") if result else ""
+    if result and "p99" in figure.target:  # any other target is about a number that the row already shows
+        reached += f", {_format_number(result.value)}{result.unit}"
+    return figure.name, _format_spread(low, middle, high), peer, ratio, figure.target, reached
+
+
+def _format_spread(low: str, middle: str, high: str) -> str:
+    """Return a median with its quartiles in brackets. They repeat neither its unit nor, if they are equal, itself."""
+    unit = " " + middle.partition(" ")[2]
+    return middle if low == high else f"{middle} ({low.removesuffix(unit)}–{high.removesuffix(unit)})"
 
 
 def format_failure_cells(name: str, error: Exception) -> tuple[str, ...]:

@@ -35,11 +35,15 @@ def test_figures_when_one_fails_then_its_row_says_why_and_the_others_are_taken(
     part = SimpleNamespace(figures=lambda _: chain_independent_figures({"broken": _fails(), "whole": _goes()}))
     monkeypatch.setitem(sys.modules, "bench.part", part)
     assert list(bench._measure_rows("part", tmp_path)) == [
-        ("first", "500 ms (500 ms – 500 ms)", "tmux 1 s", "0.50× (0.50 – 0.50)", "<= 0.9", "yes, 0.50×"),
+        ("first", "500 ms", "tmux 1 s", "0.50× (0.50–0.50)", "<= 0.9", "yes"),
         ("never", "missing: division by zero", "", "", "", ""),
         ("broken", "missing: run.sock does not answer", "", "", "", ""),
-        ("last", "500 ms (500 ms – 500 ms)", "a peer: not installed", "", "<= 200 ms", "NO, 500 ms"),
+        ("last", "500 ms", "a peer: not installed", "", "<= 200 ms", "NO"),
     ]
+
+
+def test_spread_when_a_quartile_has_another_unit_then_only_that_one_names_it() -> None:
+    assert table._format_spread("990 ms", "1.01 s", "1.20 s") == "1.01 s (990 ms–1.20)"
 
 
 def test_document_when_one_part_is_taken_again_then_only_its_rows_change() -> None:
