@@ -166,7 +166,7 @@ MUTATIONS = (
           "if False:", "session"),
     _claims("a completion is claimed twice", "if key in self._claims:", "if False:"),
     _claims("another caller's claim is released", " and claim.token == token", ""),
-    _claims("claims never expire", "for old in _list_expired_turn_claims(self._claims, now):", "for old in ():"),
+    _claims("claims never expire", "for old in list(expired):", "for old in ():"),
     _claims("claims have no capacity limit", "if len(self._claims) >= self._capacity:", "if False:"),
     _prompt("a plain space after the prompt glyph is accepted",
             "{GLYPH}{NO_BREAK}", "{GLYPH}[ {NO_BREAK}]"),

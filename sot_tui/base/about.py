@@ -61,9 +61,8 @@ def _read_head_commit(root: str) -> str:
     if not head.startswith("ref: "):
         return head
     branch, common_dir = head.removeprefix("ref: "), os.path.join(git_dir, _read_text_file(f"{git_dir}/commondir"))
-    return _read_text_file(f"{common_dir}/{branch}") or run_git(
-        root, "rev-parse", "HEAD"
-    )  # the ref is packed, or in a reftable
+    # The ref is packed, or in a reftable.
+    return _read_text_file(f"{common_dir}/{branch}") or run_git(root, "rev-parse", "HEAD")
 
 
 def run_git(root: str, *args: str) -> str:

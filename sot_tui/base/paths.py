@@ -9,6 +9,7 @@ protocol defines. A variable that is not an absolute path counts as unset (XDG B
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 
 from sot_tui.base import user_input
@@ -188,3 +189,12 @@ def _xdg_folder(environ: Mapping[str, str], name: str, default: str) -> str:
     value = environ.get(name, "")
     base = value.rstrip("/") or "/" if value.startswith("/") else f"{home_folder(environ).rstrip('/')}/{default}"
     return f"{base.rstrip('/')}/sot"
+
+
+def split_worktree_path(folder: str) -> tuple[str, str]:
+    """Return (worktree root, repository folder) for a `folder` inside a worktree, or ("", "") for any other.
+
+    The disk is not read. Both paths are inferred from where sot-tui and Claude Code create worktrees.
+    """
+    match = re.match(r"(/.*)/\.claude/worktrees/[^/]+|(.*)/worktrees(/[^/]+?)-wt-[^/]+", folder)
+    return (match[0], "".join(match.groups(""))) if match else ("", "")

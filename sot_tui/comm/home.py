@@ -11,6 +11,7 @@ from __future__ import annotations
 import errno
 import os
 import stat
+from contextlib import suppress
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.clock import Clock, SystemClock
@@ -210,18 +211,13 @@ def _set_owner_only_permissions(home: CommHome, path: str) -> None:
 def _create_empty_registry(home: CommHome) -> None:
     """Create an empty registry if there is none. It is flushed and then hard-linked, so nothing is overwritten."""
     disk = home.disk
-    try:
+    with suppress(FileNotFoundError):
         disk.stat(home.registry_path)
-    except FileNotFoundError:
-        pass
-    else:
         return
     skeleton = f"{home.registry_path}.new.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     try:
         disk.write_new_file(skeleton, b'{"protocol_version":%d,"agents":{}}\n' % PROTOCOL_VERSION)
-        try:
+        with suppress(FileExistsError):  # another process created it first
             disk.link(skeleton, home.registry_path)
-        except FileExistsError:
-            return  # another process created it first
     finally:
         disk.unlink(skeleton)

@@ -37,7 +37,7 @@ _POLL_MIN_S, _POLL_JITTER_S = 0.015, 0.010
 _MAX_ABANDONED_THREADS = 16
 """Once this many abandoned threads are still blocked on locks, new callers poll instead of starting another."""
 
-_EXCLUSIVE, _SHARED, _NON_BLOCKING, _UNLOCK = 2, 1, 4, 8
+_EXCLUSIVE, _SHARED, _UNLOCK = 2, 1, 8
 """flock(2) operations, the same on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
@@ -127,17 +127,12 @@ def _acquire_by_polling(home: CommHome, handle: str, mode: LockMode, deadline: f
     descriptor = _open_lock_file(home, handle)
     taken = False
     try:
-        while True:
-            try:
-                home.disk.lock(descriptor, mode.value | _NON_BLOCKING)
-            except BlockingIOError:
-                remaining = 0.0 if deadline is None else deadline - home.clock.monotonic()
-                if remaining <= 0:
-                    return None
-            else:
-                taken = True
-                return HeldInboxLock(descriptor)
+        while not (taken := home.disk.try_lock(descriptor, shared=mode is LockMode.READER)):
+            remaining = 0.0 if deadline is None else deadline - home.clock.monotonic()
+            if remaining <= 0:
+                return None
             home.clock.sleep(min(remaining, _POLL_MIN_S + _POLL_JITTER_S * os.urandom(1)[0] / 255))
+        return HeldInboxLock(descriptor)
     finally:
         if not taken:
             home.disk.close(descriptor)

@@ -8,7 +8,7 @@ line is gone at the next read. An inbox may have 100,000 lines and a line 10 MB,
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+import sys
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, inbox
@@ -67,25 +67,19 @@ def read_inbox_page_without_marking_read(
     disk = home.disk
     cursor_data = inbox.read_cursor_file(home, handle)  # read first, so that it never points past the inbox
     try:
-        descriptor = disk.open(home.inbox_path(handle), os.O_RDONLY)
+        with disk.opened(home.inbox_path(handle), os.O_RDONLY) as descriptor:
+            if before:
+                start, end, total = _find_line_offsets(home, descriptor, before - newest, before)
+                start, part = _read_last_lines_in_range(home, descriptor, start, end, max_bytes)
+            else:
+                start, part = _read_last_lines_in_range(home, descriptor, 0, disk.size(descriptor), max_bytes, newest)
+                total = -1
+            lines_before = _count_newlines(home, descriptor, start)
+        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp_cursor(cursor_data) else b""
     except FileNotFoundError:
         return InboxPage([], 0)
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
-    try:
-        if before:
-            start, end, total = _find_line_offsets(home, descriptor, before - newest, before)
-            start, part = _read_last_lines_in_range(home, descriptor, start, end, max_bytes)
-        else:
-            start, part = _read_last_inbox_lines(home, descriptor, newest, max_bytes)
-            total = -1
-        lines_before = _count_newlines(home, descriptor, start)
-        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp_cursor(cursor_data) else b""
-    except OSError as error:
-        return InboxReadFailed(f"{error.strerror}")
-    finally:
-        with suppress(OSError):
-            disk.close(descriptor)
     lines = part.split(b"\n")[:-1]
     total = lines_before + len(lines) if total < 0 else total
     read = _count_lines_marked_read(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
@@ -105,26 +99,21 @@ def search_inbox_backwards(
     disk = home.disk
     cursor_data = inbox.read_cursor_file(home, handle)
     try:
-        descriptor = disk.open(home.inbox_path(handle), os.O_RDONLY)
+        with disk.opened(home.inbox_path(handle), os.O_RDONLY) as descriptor:
+            size = disk.size(descriptor)
+            stop = size if end is None else min(end, size)
+            start, part = _read_last_lines_in_range(home, descriptor, 0, stop, max_bytes)
+            lines = part.split(b"\n")[:-1]
+            matches = [index for index, line in enumerate(lines) if predicate(line)]
+            if not matches:
+                return InboxSearchMatches([], start)
+            lines_before = _count_newlines(home, descriptor, start)
+            total = _count_newlines(home, descriptor, size)
+        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp_cursor(cursor_data) else b""
     except FileNotFoundError:
         return InboxSearchMatches([], 0)
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
-    try:
-        size = disk.size(descriptor)
-        start, part = _read_last_lines_in_range(home, descriptor, 0, size if end is None else min(end, size), max_bytes)
-        lines = part.split(b"\n")[:-1]
-        matches = [index for index, line in enumerate(lines) if predicate(line)]
-        if not matches:
-            return InboxSearchMatches([], start)
-        lines_before = _count_newlines(home, descriptor, start)
-        total = _count_newlines(home, descriptor, size)
-        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp_cursor(cursor_data) else b""
-    except OSError as error:
-        return InboxReadFailed(f"{error.strerror}")
-    finally:
-        with suppress(OSError):
-            disk.close(descriptor)
     read = _count_lines_marked_read(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
     return InboxSearchMatches(
         [InboxLine(lines_before + index + 1, lines[index], lines_before + index + 1 <= read) for index in matches],
@@ -145,50 +134,23 @@ def _count_lines_marked_read(
     ).lines
 
 
-def _read_last_inbox_lines(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
-    """Read the end of an inbox, enough to cover its last `newest` lines. Return the start offset and the bytes.
-
-    Reading stops early after about `max_bytes`.
-    """
-    end = home.disk.size(descriptor)
-    blocks: list[bytes] = []
-    newlines = bytes_read = 0
-    while end and newlines <= newest and (bytes_read < max_bytes or newlines < 2):
-        start = max(0, end - _BACKWARD_BLOCK_BYTES)
-        blocks.append(home.disk.read_at(descriptor, end - start, start))
-        newlines += blocks[-1].count(b"\n")
-        bytes_read += end - start
-        end = start
-    return _drop_partial_first_line(end, b"".join(reversed(blocks)))
-
-
 def _read_last_lines_in_range(
-    home: CommHome, descriptor: int, start: int, end: int, max_bytes: int
+    home: CommHome, descriptor: int, start: int, end: int, max_bytes: int, max_lines: int = sys.maxsize
 ) -> tuple[int, bytes]:
     """Read about `max_bytes` of whole lines from the end of a byte range, and always at least one line.
 
-    Returns the offset of the first line read, and the bytes.
+    Stops early once `max_lines` lines are covered. Returns the offset of the first line read, and the bytes.
     """
     blocks: list[bytes] = []
     offset, newlines = end, 0
-    while offset > start and (end - offset < max_bytes or newlines < 2):
+    while offset > start and newlines <= max_lines and (end - offset < max_bytes or newlines < 2):
         low = max(start, offset - _BACKWARD_BLOCK_BYTES)
         blocks.append(home.disk.read_at(descriptor, offset - low, low))
         newlines += blocks[-1].count(b"\n")
         offset = low
     part = b"".join(reversed(blocks))
-    return (offset, part) if offset == start else _drop_partial_first_line(offset, part)
-
-
-def _drop_partial_first_line(start: int, part: bytes) -> tuple[int, bytes]:
-    """Drop the first line of `part`, which may be incomplete. Return the file offset of the rest, and its bytes.
-
-    `start` is the file offset of `part`. If it is 0, the first line is complete and nothing is dropped.
-    """
-    if not start:
-        return 0, part
-    skipped = part.index(b"\n") + 1
-    return start + skipped, part[skipped:]
+    skipped = 0 if offset == start else part.index(b"\n") + 1  # the first line may be incomplete
+    return offset + skipped, part[skipped:]
 
 
 def _find_line_offsets(home: CommHome, descriptor: int, first: int, before: int) -> tuple[int, int, int]:

@@ -16,8 +16,8 @@ from itertools import chain
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
-from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.comm import names
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key

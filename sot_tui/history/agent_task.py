@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.excerpt import read_excerpt
+from sot_tui.agents.transcripts.reading.entries import read_excerpt
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import CONTEXT_START

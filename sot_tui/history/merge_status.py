@@ -10,8 +10,8 @@ import re
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.work import checkout, git
 from sot_tui.work.branches import landed, refs as branch_refs
 from sot_tui.work.timed_process import GitReader

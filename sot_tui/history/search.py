@@ -25,6 +25,7 @@ _HEAD_BYTES = 1 << 18
 _DIRECT_READ_DIVISOR, _DIRECT_READ_BYTES = 500, 5 << 20
 """The newest 1/500 of the files, up to this size, are read directly: querying a large index would delay their hits."""
 _NEVER_ESCAPED = re.compile(r"[a-z0-9_.,:;!?()#%*=@-]+")
+_SPEAKERS = {events.USER: "You", events.MAIL: "Message", events.NAME: "Name"}
 
 
 class ConversationHit(NamedTuple):
@@ -78,9 +79,8 @@ def search_conversations(
                 and (hit := _find_first_hit(archive, file, ()))
             ):
                 hit = hit._replace(role=events.NAME, text=make_excerpt(name, terms))
-            if (
-                hit and is_valid_conversation_id(conversation := file.id) and conversation not in seen
-            ):  # two accounts may have a copy
+            # Two accounts may have a copy.
+            if hit and is_valid_conversation_id(conversation := file.id) and conversation not in seen:
                 seen.add(conversation)
                 yield hit
     finally:  # also when the caller stops early
@@ -147,3 +147,17 @@ def _find_folder_and_first_prompt(all_events: Iterable[TranscriptEvent]) -> tupl
         elif event.kind in {events.USER, events.MAIL} and not re.fullmatch(r"/\S+", event.text):
             return folder, make_excerpt(event.text)
     return folder, ""
+
+
+def get_message_author_name(hit: ConversationHit, role: str) -> str:
+    """Return the name to show for who wrote a line of a conversation: `You` or the agent's name.
+
+    Mail and conversation titles are shown as `Message` and `Name`.
+    """
+    return _SPEAKERS.get(role, hit.file.source.format.table.name)
+
+
+def serialize_search_hit_location(hit: ConversationHit) -> dict[str, object]:
+    """Return the JSON fields that identify a conversation and a line in it."""
+    file, agent = hit.file, hit.file.source.format.table.key
+    return {"session_id": file.id, "agent": agent, "cwd": hit.folder or None, "file": file.path, "line": hit.line}

@@ -93,9 +93,8 @@ def record_question(home: CommHome, context: SessionIdentity, event: HookInput) 
     if entry_updates.get_own_registry_entry(context) is None:
         return ""
     if tool_use_id := event.get_str("tool_use_id"):
-        scratch.write_file(
-            home, scratch.question_marker_name(tool_use_id)
-        )  # written first, because a stray marker is harmless
+        # Written first, because a stray marker is harmless.
+        scratch.write_file(home, scratch.question_marker_name(tool_use_id))
     return _update_session_status(
         home,
         context,
@@ -144,9 +143,10 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
     turns.record_turn_end(home, context.self_file)
     if entry_updates.get_own_registry_entry(context) is None:
         return ""
+    # Codex gives this hook three seconds.
     result = entry_updates.edit_registry_entry(
         home, context.name, context.row, apply_interrupt_to_entry, RegistryLockTimeout.TOUCH
-    )  # Codex gives this hook three seconds
+    )
     return result.message if isinstance(result, RegistryWriteFailed) else ""
 
 

@@ -8,6 +8,7 @@ The first event for a turn leaves a record (a claim), keyed by agent program, se
 
 from __future__ import annotations
 
+from itertools import takewhile
 from threading import Lock
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -63,7 +64,8 @@ class PushedTurnRegistry:
         """
         with self._lock:
             now = self._clock.monotonic()
-            for old in _list_expired_turn_claims(self._claims, now):
+            expired = takewhile(lambda turn: now - self._claims[turn].since >= CLAIM_TTL_SECS, self._claims)
+            for old in list(expired):
                 del self._claims[old]
             if key in self._claims:
                 return None
@@ -82,13 +84,3 @@ class PushedTurnRegistry:
             claim = self._claims.get(key)
             if claim is not None and claim.token == token:
                 del self._claims[key]
-
-
-def _list_expired_turn_claims(claims: dict[FinishedTurnKey, _TurnPushReservation], now: float) -> list[FinishedTurnKey]:
-    """Return the finished turns that were recorded at least `CLAIM_TTL_SECS` ago, oldest first."""
-    expired = []
-    for key, claim in claims.items():
-        if now - claim.since < CLAIM_TTL_SECS:
-            break
-        expired.append(key)
-    return expired

@@ -52,18 +52,18 @@ class PushNotification(NamedTuple):
 def decide_push(event: NotifyEvent) -> PushDecision:
     """Decide whether to push an event, and how urgently."""
     if event.agent_id or event.agent_type:
-        return _make_no_push_decision("agent context")
+        return PushDecision(SILENT, "", "agent context")
     if event.source_event == events.SESSION_END:
-        return _make_no_push_decision("session end")
+        return PushDecision(SILENT, "", "session end")
     if event.kind == events.COMPLETION:
         if event.goal_active:
-            return _make_no_push_decision("goal active: deferring to built-in /goal")
+            return PushDecision(SILENT, "", "goal active: deferring to built-in /goal")
         return PushDecision(SEND, DONE, "root completion")
     if event.kind == events.INPUT:
         return PushDecision(SEND, BLOCKED, _describe_input_request(event.notification_type))
     if event.source_event == events.NOTIFICATION:
-        return _make_no_push_decision(f"unhandled notification type: {event.notification_type}")
-    return _make_no_push_decision(f"unhandled event: {event.source_event}")
+        return PushDecision(SILENT, "", f"unhandled notification type: {event.notification_type}")
+    return PushDecision(SILENT, "", f"unhandled event: {event.source_event}")
 
 
 def can_deduplicate_event(event: NotifyEvent) -> bool:
@@ -76,10 +76,6 @@ def _describe_input_request(notification_type: str) -> str:
     if notification_type == events.PERMISSION:
         return "permission prompt"
     return "background session needs input" if notification_type == events.NEEDS_INPUT else "elicitation dialog"
-
-
-def _make_no_push_decision(reason: str) -> PushDecision:
-    return PushDecision(SILENT, "", reason)
 
 
 class GeneratedPushText(NamedTuple):

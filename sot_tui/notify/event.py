@@ -115,8 +115,7 @@ def _are_event_fields_valid(event: NotifyEvent) -> bool:
         (event.cwd, CWD_BYTES),
     )
     return (
-        _equals_with_same_type(event.version, VERSION)
-        and (_equals_with_same_type(event.goal_active, True) or _equals_with_same_type(event.goal_active, False))
+        (type(event.version), event.version, type(event.goal_active)) == (int, VERSION, bool)  # True == 1.0 == 1
         and all(is_valid_metadata_string(value, limit) for value, limit in limits)
         and _is_utf8_string(event.user)
         and _is_utf8_string(event.assistant)
@@ -138,10 +137,6 @@ def _are_event_fields_consistent(event: NotifyEvent) -> bool:
     if event.completion_id or event.user or event.assistant or event.goal_active:
         return False
     return event.kind != CLEANUP or not (event.notification_type or event.message)
-
-
-def _equals_with_same_type(value: object, expected: object) -> bool:
-    return type(value) is type(expected) and value == expected  # plain == would accept True or 1.0 for 1
 
 
 def _is_utf8_string(value: object) -> bool:

@@ -14,7 +14,6 @@ unchanged or rejected, never repaired.
 from __future__ import annotations
 
 import hashlib
-import json
 import os
 import re
 import stat
@@ -161,31 +160,17 @@ class SessionLabelStore:
             if previous is not None and previous.latest_completion_id == event.completion_id:
                 return SessionLabelUpdatePlan(previous.label, False, previous)
             fingerprint = hash_string_pair(*text.trim_user_and_assistant_text_to_fit(event.user, event.assistant))
-            count = previous.exchange_count if previous else 0
-            if count >= MAX_COUNTER:
+            previous = previous or SessionLabelRecord(_VERSION, event.harness, event.session_id, "", 0, "", 0, 0, "")
+            count, label = previous.exchange_count + 1, previous.label
+            if count > MAX_COUNTER:
                 raise SessionLabelStoreError
-            count += 1
-            label, last_refresh, last_fingerprint = (
-                (
-                    previous.label,
-                    previous.last_successful_refresh_exchange,
-                    previous.last_attempted_material_fingerprint,
-                )
-                if previous
-                else ("", 0, "")
+            is_due = not label or count - previous.last_successful_refresh_exchange >= REFRESH_AFTER
+            refresh = is_due and fingerprint != previous.last_attempted_material_fingerprint
+            record = previous._replace(
+                source_generation=count, latest_completion_id=event.completion_id, exchange_count=count
             )
-            refresh = fingerprint != last_fingerprint and (not label or count - last_refresh >= REFRESH_AFTER)
-            record = SessionLabelRecord(
-                version=_VERSION,
-                harness=event.harness,
-                session=event.session_id,
-                label=label,
-                source_generation=count,
-                latest_completion_id=event.completion_id,
-                exchange_count=count,
-                last_successful_refresh_exchange=last_refresh,
-                last_attempted_material_fingerprint=fingerprint if refresh else last_fingerprint,
-            )
+            if refresh:
+                record = record._replace(last_attempted_material_fingerprint=fingerprint)
             self._write_record(record)
             return SessionLabelUpdatePlan(label, refresh, record)
 
@@ -201,7 +186,8 @@ class SessionLabelStore:
             raise SessionLabelStoreError
         with self._lock:
             current = read_label_record(self._home, self._state_dir, planned.harness, planned.session)
-            if current is not None and _have_same_last_finished_turn(current, planned):
+            turn = (planned.source_generation, planned.latest_completion_id)
+            if current is not None and (current.source_generation, current.latest_completion_id) == turn:
                 self._write_record(
                     current._replace(label=label, last_successful_refresh_exchange=planned.exchange_count)
                 )
@@ -210,7 +196,7 @@ class SessionLabelStore:
     def _write_record(self, record: SessionLabelRecord) -> None:
         disk, procs = self._home.disk, self._home.procs
         folder = f"{self._state_dir}/{FOLDER}"
-        data = json.dumps(record._asdict(), ensure_ascii=False, separators=(",", ":")).encode()
+        data = jsonline.encode_compact(record._asdict()).encode()
         try:
             paths.make_folder(disk, folder)
             if not _has_private_label_folder(self._home, self._state_dir, folder):
@@ -220,13 +206,6 @@ class SessionLabelStore:
             disk.flush_folder(folder)
         except OSError as error:
             raise SessionLabelStoreError from error
-
-
-def _have_same_last_finished_turn(first: SessionLabelRecord, second: SessionLabelRecord) -> bool:
-    return (first.source_generation, first.latest_completion_id) == (
-        second.source_generation,
-        second.latest_completion_id,
-    )
 
 
 def _get_label_record_path(state_dir: str, harness: str, session: str) -> str:

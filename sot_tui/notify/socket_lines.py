@@ -11,7 +11,6 @@ the event itself, exactly once (NAK-09). There are no retries.
 
 from __future__ import annotations
 
-import json
 import socket
 
 from sot_tui.base import jsonline, peers
@@ -127,7 +126,7 @@ def _validate_frame(frame: NotifyRequestFrame) -> NotifyRequestFrame:
 
 def _encode_json_line(fields: dict[str, object]) -> bytes:
     # Escape only control characters, so that the longest valid request stays under the line limit.
-    return json.dumps(fields, ensure_ascii=False, separators=(",", ":")).encode("utf-8") + b"\n"
+    return jsonline.encode_compact(fields).encode("utf-8") + b"\n"
 
 
 def submit_to_notify_daemon(

@@ -16,7 +16,7 @@ from sot_tui.base import jsonline
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
 BUDGET_BYTES = 8192
 """The limit for user and assistant text together (NFR-17)."""
@@ -83,29 +83,18 @@ def trim_user_and_assistant_text_to_fit(user: str, assistant: str) -> tuple[str,
 
 def truncate_end(text: str, limit: int) -> str:
     """Shorten `text` to `limit` bytes, cutting at a word boundary and ending with an ellipsis."""
-    return _truncate_to_byte_limit(text, limit, _keep_first_words)
-
-
-def truncate_start(text: str, limit: int) -> str:
-    """Shorten `text` to its last `limit` bytes, cutting at a word boundary and starting with an ellipsis."""
-    return _truncate_to_byte_limit(text, limit, _keep_last_words)
-
-
-def _truncate_to_byte_limit(text: str, limit: int, cut: Callable[[str, int], str]) -> str:
     if utf8_size(text) <= limit:
         return text
-    available = limit - utf8_size(ELLIPSIS)
-    return cut(text, available) if available >= 1 else ELLIPSIS
-
-
-def _keep_first_words(text: str, available: int) -> str:
-    cut = keep_first_utf8_bytes(text, available)
+    cut = keep_first_utf8_bytes(text, max(0, limit - utf8_size(ELLIPSIS)))
     space = cut.rfind(" ")
     return (cut[:space] if space > 0 else cut).rstrip(" ") + ELLIPSIS
 
 
-def _keep_last_words(text: str, available: int) -> str:
-    cut = keep_last_utf8_bytes(text, available)
+def truncate_start(text: str, limit: int) -> str:
+    """Shorten `text` to its last `limit` bytes, cutting at a word boundary and starting with an ellipsis."""
+    if utf8_size(text) <= limit:
+        return text
+    cut = keep_last_utf8_bytes(text, max(0, limit - utf8_size(ELLIPSIS)))
     space = cut.find(" ")
     return ELLIPSIS + (cut[space + 1 :] if 0 <= space < len(cut) - 1 else cut).lstrip(" ")
 
@@ -113,11 +102,9 @@ def _keep_last_words(text: str, available: int) -> str:
 def normalize_input_request_text(text: str) -> str:
     """Reduce an agent's request for input to plain text of at most 160 bytes. The function is idempotent."""
     text = _cap_markdown_input_size(text)
-    while True:
-        stripped = truncate_end(_flatten_markdown_to_one_line(text), MESSAGE_BYTES)
-        if stripped == text:
-            return stripped
+    while (stripped := truncate_end(_flatten_markdown_to_one_line(text), MESSAGE_BYTES)) != text:
         text = stripped
+    return text
 
 
 def is_normalized_input_request_text(text: str) -> bool:
@@ -131,11 +118,9 @@ def strip_markdown(text: str) -> str:
     The loop ends because each pass removes characters, or turns control characters into spaces.
     """
     text = _cap_markdown_input_size(text)
-    while True:
-        stripped = _flatten_markdown_to_one_line(text)
-        if stripped == text:
-            return stripped
+    while (stripped := _flatten_markdown_to_one_line(text)) != text:
         text = stripped
+    return text
 
 
 def _cap_markdown_input_size(text: str) -> str:

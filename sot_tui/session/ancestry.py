@@ -194,18 +194,9 @@ def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
 # -- Reading the process tree ------------------------------------------------------------------------------------------
 
 
-def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
-    """Return the ancestors of `pid`, as far up as is needed to decide which address it may use.
-
-    The walk stops at a process whose command line is `!end`, which the protocol treats as the root of the tree. It also
-    stops at the process that hosts an agent terminal (`sot-capsule`), if that process adopted an orphan (ROW-06).
-    """
-    return _walk_ancestors(home, pid)
-
-
 def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
     """Return the process `pid` and all its ancestors up to the root. `read_ancestors` may stop before the root."""
-    ancestors, status = _walk_ancestors(home, pid, to_the_root=True), home.procs.read_process_status(pid)
+    ancestors, status = read_ancestors(home, pid, to_the_root=True), home.procs.read_process_status(pid)
     process = _read_command_line(home, pid, status) if status else None
     if process is None:
         return AncestorChain(ancestors.chain, complete=False)
@@ -244,7 +235,12 @@ def read_parent_program_name(home: CommHome, pid: int) -> str:
     return _program_name(chain[0].args[0]) if chain and chain[0].args else ""
 
 
-def _walk_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> AncestorChain:
+def read_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> AncestorChain:
+    """Return the ancestors of `pid`, by default only as far up as is needed to decide which address it may use.
+
+    The walk stops at a process whose command line is `!end`, which the protocol treats as the root of the tree. It also
+    stops at the process that hosts an agent terminal (`sot-capsule`), if that process adopted an orphan (ROW-06).
+    """
     chain: list[AncestorProcess] = []
     child = home.procs.read_process_status(pid)
     while child:

@@ -7,8 +7,8 @@ Unless an address is requested, it is the one in the session's identity file, or
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import letter_case, names, registry
-from sot_tui.session import identity, row_claims
+from sot_tui.comm import names, registry
+from sot_tui.session import handle_spelling, identity, row_claims
 from sot_tui.session.handle_owners import UNKNOWN_PROJECT
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def choose_handle(state: HandleChoiceInputs, context: SessionIdentity, requested
     snapshot, _, clearance, _ = state
     if requested:
         if other := state.owners.find_handle_sharing_inbox(snapshot, requested):
-            reason = letter_case.format_shared_inbox_error(requested, other)
+            reason = handle_spelling.format_shared_inbox_error(requested, other)
             return HandleChoice("", (f"comm-join.sh: REFUSING to join: {reason}; choose another name",))
         row = _find_terminal_holding_address(snapshot, requested, context, clearance)
         return (

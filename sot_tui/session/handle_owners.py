@@ -16,8 +16,8 @@ from sot_tui.base import config, paths, text_encoding
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm import letter_case, names
-from sot_tui.session import self_files
+from sot_tui.comm import names
+from sot_tui.session import handle_spelling, self_files
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Mapping
@@ -69,7 +69,7 @@ class AddressOwnerLookup:
         return next(
             (
                 other
-                for other in letter_case.find_handles_sharing_inbox(self._home, handle, known)
+                for other in handle_spelling.find_handles_sharing_inbox(self._home, handle, known)
                 if other in snapshot.entries_by_handle
                 or set(self._list_owning_project_roots(snapshot, other)) - {self.project.root}
             ),

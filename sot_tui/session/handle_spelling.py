@@ -2,6 +2,9 @@
 
 Handles are case-sensitive (NAM-03), so `Docs` and `docs` can be two agents. A spelling that is or was in use is never
 corrected to another.
+
+On a disk that ignores letter case, as a Mac's does by default, two such addresses would share one inbox file. Addresses
+are ASCII, so letter case is the only way in which two can name the same file.
 """
 
 from __future__ import annotations
@@ -14,6 +17,8 @@ from sot_tui.comm.registry import Registry
 from sot_tui.session import identity
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import RegistryReadFailed
     from sot_tui.session.identity import SessionIdentity
@@ -46,3 +51,25 @@ def resolve_handle_spelling_for_join(
     if identity.get_registered_project_root(context.registry_snapshot, known) == context.project.root:
         return known, ()
     return name, (f"comm-join.sh: WARNING — @{name} differs only in letter case from another project's @{known}",)
+
+
+def find_handles_sharing_inbox(home: CommHome, handle: str, others: Iterable[str]) -> list[str]:
+    """Return the addresses in `others` that differ from `handle` but have the same inbox file on this disk."""
+    spellings = [other for other in others if other != handle and other.lower() == handle.lower()]
+    return spellings if spellings and _disk_ignores_case(home) else []
+
+
+def format_shared_inbox_error(handle: str, other: str) -> str:
+    return f"@{handle} would share its inbox with @{other}, because this disk ignores letter case"
+
+
+def _disk_ignores_case(home: CommHome) -> bool:
+    """Return whether the disk ignores letter case, by looking up the inbox folder's name in capitals.
+
+    Returns True if the lookup fails, because a wrong False could let two addresses share one inbox.
+    """
+    folder, name = os.path.split(home.inbox_folder)
+    try:
+        return home.disk.exists(f"{folder}/{name.upper()}")
+    except OSError:
+        return True

@@ -21,7 +21,7 @@ from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, self_files, turns
+from sot_tui.session import entry_updates, handle_spelling, identity, operators, row_claims, scratch, self_files, turns
 from sot_tui.session.handle_choice import (
     HandleChoice,
     HandleChoiceInputs,
@@ -116,14 +116,10 @@ def register_session(
         context.row
         and isinstance(outcome, JoinFailure)
         and outcome.code is ExitCode.FAILED
-        and not _has_registry_entry(context)
+        and entry_updates.get_own_registry_entry(context) is None
     ):
         scratch.write_file(home, scratch.pending_join_marker_name(context.row), request.name)
     return outcome
-
-
-def _has_registry_entry(context: SessionIdentity) -> bool:
-    return isinstance(context.registry_snapshot, Registry) and context.registry_snapshot.entry(context.name) is not None
 
 
 def _register_handle(

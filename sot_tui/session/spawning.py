@@ -17,9 +17,9 @@ from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-from sot_tui.comm import letter_case, names, registry
+from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
+from sot_tui.session import first_task, handle_spelling, identity, rows, self_files, start_defaults, user_check
 from sot_tui.session.handle_owners import AddressOwnerLookup, is_inbox_non_empty
 from sot_tui.session.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.wire import links, topology
@@ -244,7 +244,7 @@ def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnerLookup, h
     if not handle:
         return "REFUSING: every possible address is held by another project; nothing was spawned"
     if other := owners.find_handle_sharing_inbox(snapshot, handle):
-        return f"REFUSING: {letter_case.format_shared_inbox_error(handle, other)}; nothing was spawned"
+        return f"REFUSING: {handle_spelling.format_shared_inbox_error(handle, other)}; nothing was spawned"
     if snapshot.entry(handle) is None:
         return ""
     return f"REFUSING: @{handle} has a registry entry, and its owner may be alive; nothing was spawned"
@@ -398,7 +398,7 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
     self_files.record_owning_project(home, os.environ, plan.handle, plan.project.root)
 
     def add_entry_if_address_is_free(snapshot: Registry) -> bool:
-        if snapshot.entry(plan.handle) is not None or letter_case.find_handles_sharing_inbox(
+        if snapshot.entry(plan.handle) is not None or handle_spelling.find_handles_sharing_inbox(
             home, plan.handle, snapshot.entries_by_handle
         ):
             return False

@@ -37,9 +37,8 @@ def explain_why_caller_is_not_user(home: CommHome, environ: Mapping[str, str], p
     ):
         if any(_is_agent_command(argv, table) for argv in chain):
             return f"it runs below {table.name}, an agent"
-    if variables := processes.read_selected_env_vars(
-        pid, AGENT_VARIABLES
-    ):  # `explain_why_process_is_not_user` refuses if it is unknown
+    # `explain_why_process_is_not_user` refuses if it is unknown.
+    if variables := processes.read_selected_env_vars(pid, AGENT_VARIABLES):
         return f"it has {min(variables)} in its environment, as the commands of agents and their terminals do"
     # Checked last, so that a parent that exits in between is caught by one of the two checks.
     return ancestry.explain_why_process_is_not_user(home, pid) or (
@@ -49,9 +48,8 @@ def explain_why_caller_is_not_user(home: CommHome, environ: Mapping[str, str], p
 
 def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
     name = catalog.program_name_from_argv([table.program, *table.start])
-    if (
-        name.lower().rstrip("0123456789.") in catalog.INTERPRETERS
-    ):  # the user's own shell must not be mistaken for the agent
+    # The user's own shell must not be mistaken for the agent.
+    if name.lower().rstrip("0123456789.") in catalog.INTERPRETERS:
         return bool(table.start) and tuple(argv[1 : 1 + len(table.start)]) == table.start
     by_package = any(
         f"/{package}/" in arg for package in (table.package, *table.older_packages) if package for arg in argv[:3]

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import stat
 
-from sot_tui.base import about
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -67,10 +66,6 @@ def find_env_variable_error(variable: DurationEnvVariable) -> str:
     except SotError as error:
         return error.message
     return ""
-
-
-def get_release_version() -> str:
-    return about.RELEASE
 
 
 def read_host_name(home: CommHome) -> tuple[str, str]:

@@ -11,10 +11,9 @@ from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import config, options, program
 from sot_tui.base.errors import ExitCode
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.setup import probes, report
+from sot_tui.setup import probes
 from sot_tui.setup.checks import (
     access_checks,
-    crash_checks,
     daemon_checks,
     home_checks,
     hook_checks,
@@ -25,7 +24,7 @@ from sot_tui.setup.checks import (
     remote_checks,
     terminal_checks,
 )
-from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel
+from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, format_report
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints
 
@@ -55,7 +54,7 @@ CHECKS = (
     home_checks.check_state_root,
     daemon_checks.check_service,
     machine_checks.check_snooze_file_and_orphaned_data,
-    crash_checks.check_crash_log,
+    machine_checks.check_crash_log,
     hook_checks.check_hooks_and_plugins_of_agents,
     project_checks.check_project,
     notifier_checks.check_notifications,
@@ -98,7 +97,7 @@ def main(argv: list[str]) -> int:
             }
         )
     else:
-        write_stdout(report.format_report(findings))
+        write_stdout(format_report(findings))
     return ExitCode.FAILED if _count_findings(findings, FindingLevel.FAULT) else ExitCode.OK
 
 

@@ -254,10 +254,10 @@ def _retry_failed_terminal_registration(home: CommHome, event: str) -> bool:
         and event not in {"session-start", "watch", "interrupt"}
         and scratch.file_exists(home, scratch.pending_join_marker_name(row))
     ):
-        from sot_tui.session import greeting  # noqa: PLC0415  (as above)
+        from sot_tui.session import start  # noqa: PLC0415  (as above)
 
         folder = os.environ.get("SOT_WORKSPACE_ROOT") or _session_start_folder(os.environ)
-        print_stderr(*greeting.retry_pending_registration(home, os.environ, folder, row))
+        print_stderr(*start.retry_pending_registration(home, os.environ, folder, row))
     return False
 
 
@@ -531,9 +531,9 @@ def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _
     Only a session that runs in the dashboard, or was registered before, gets them. A session keeps its address when its
     context is compacted or cleared (CAS-02).
     """
-    from sot_tui.session import greeting  # noqa: PLC0415  (as above)
+    from sot_tui.session import start  # noqa: PLC0415  (as above)
 
-    text = greeting.join_and_build_instructions(
+    text = start.join_and_build_instructions(
         home, caller, os.environ, _session_start_folder(os.environ), call.input.get_str("source")
     )
     if text:

@@ -167,7 +167,7 @@ def _gather_machine_links(home: CommHome, host: str) -> dict[str, Any] | None:
 
 
 def _gather_script_status(home: CommHome) -> dict[str, Any]:
-    status = scripts.inspect_scripts(home, probes.get_release_version())
+    status = scripts.inspect_scripts(home, about.RELEASE)
     return {
         "folder": status.folder,
         "state": status.state.value,

@@ -9,8 +9,7 @@ import pytest
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.project_rules import DeniedFiles
 from sot_tui.agents.reviewers import REVIEWERS, ReviewerStart
-from sot_tui.agents.transcripts.reading.entries import CALL, RAN, TRIED, TranscriptEntry
-from sot_tui.agents.transcripts.reading.excerpt import ConversationExcerpt
+from sot_tui.agents.transcripts.reading.entries import CALL, RAN, TRIED, ConversationExcerpt, TranscriptEntry
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.git import reviewer_start

@@ -2,8 +2,7 @@
 
 import json
 
-from sot_tui.agents.transcripts.reading.entries import ANSWER, PROMPT
-from sot_tui.agents.transcripts.reading.excerpt import read_excerpt
+from sot_tui.agents.transcripts.reading.entries import ANSWER, PROMPT, read_excerpt
 from sot_tui.agents.transcripts.reading.logs import open_transcript
 
 

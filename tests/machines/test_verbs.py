@@ -15,7 +15,7 @@ from sot_tui import cli
 from sot_tui.base import about, paths
 from sot_tui.base.errors import UsageError
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire.machines import installing, ssh, stored
+from sot_tui.wire.machines import adding, ssh, stored
 from tests.support.forking import preloaded
 from tests.support.machine import until
 from tests.support.second_machine import BIN
@@ -59,7 +59,7 @@ def test_add_when_it_is_missing_or_unreachable_then_nothing_is_installed_or_stor
 
 
 def test_wheel_for_another_machine_runs_as_the_same_version(tmp_path):
-    name, data = installing.build_wheel()
+    name, data = adding.build_wheel()
     zipfile.ZipFile(BytesIO(data)).extractall(tmp_path)
     printed = subprocess.check_output([sys.executable, "-S", "-m", "sot_tui", "--version"], cwd=tmp_path, text=True)
     assert about.get_package_version() in name

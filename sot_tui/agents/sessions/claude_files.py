@@ -141,9 +141,8 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
         usage = session.usage._replace(refused_until=summary.limit_resets * is_limit)  # a limit may open a dialog
         usage = usage._replace(continues_at_reset=summary.continues_at_reset)
         return session._replace(report=StatusReport(ERROR, summary.error, FILE, summary.since), usage=usage)
-    if (
-        report.state == BLOCKED and report.kind and len(summary.calls) == 1
-    ):  # with several calls, any one could be the blocked one
+    # With several calls, any one could be the blocked one.
+    if report.state == BLOCKED and report.kind and len(summary.calls) == 1:
         call = summary.calls[0]
         if bool(call.question) == (report.kind == "question"):
             return session._replace(report=report._replace(says=call.question or f"approve: {call.subject}"))

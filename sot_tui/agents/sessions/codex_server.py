@@ -165,9 +165,8 @@ class CodexClient:
     def _update_thread_subscription(self, name: str, thread: Any) -> None:
         if _get_blocking_request_kind(thread) and name not in self._subscribed:
             self._subscribed[name] = thread
-            self._call_method_noting_error(
-                "thread/resume", threadId=name, excludeTurns=True
-            )  # further fields override settings
+            # Further fields override settings.
+            self._call_method_noting_error("thread/resume", threadId=name, excludeTurns=True)
         elif not _get_blocking_request_kind(thread) and name in self._subscribed:
             del self._subscribed[name]
             self._call_method_noting_error("thread/unsubscribe", threadId=name)

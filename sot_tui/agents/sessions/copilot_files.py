@@ -77,9 +77,8 @@ def _parse_workspace_yaml(data: bytes) -> dict[str, str]:
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     data, now = record.get("data"), parse_record_timestamp(record)
-    if (
-        get_nested_value(data, "parentToolCallId") and get_nested_text(record, "type") != "permission.requested"
-    ):  # a sub-agent's
+    # A sub-agent's.
+    if get_nested_value(data, "parentToolCallId") and get_nested_text(record, "type") != "permission.requested":
         return summary
     match get_nested_text(record, "type"):
         case "session.start" | "session.resume":

@@ -83,9 +83,8 @@ def read_interactive_agent_process(
     programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
     if not programs or arguments.has_option_or_subcommand(table, argv[programs[0] + 1 :], table.options.batch):
         return None
-    if (
-        argv[programs[0]] in processes.read_arguments_or_process_name(parent)[:3]
-    ):  # the agent relaunched itself with more memory
+    # The agent relaunched itself with more memory.
+    if argv[programs[0]] in processes.read_arguments_or_process_name(parent)[:3]:
         return None
     folder, age = processes.read_cwd(pid), processes.read_process_age_secs(pid)
     if not folder or not isinstance(age, float):
@@ -205,13 +204,11 @@ class InferredSessionReader:
             return None
         if is_gemini and summary.turn == DONE and self._home.clock.now() - summary.since < _GEMINI_CALLS_SECS:
             summary = summary._replace(turn=WORKING)
-        if (
-            summary.turn != DONE and 0 < summary.since < agent_process.started_at
-        ):  # the state was left by an earlier process
+        # The state was left by an earlier process.
+        if summary.turn != DONE and 0 < summary.since < agent_process.started_at:
             summary = summary.with_turn_interrupted(agent_process.started_at)
-        report = summary.to_status_report(
-            hides_approvals=agent_process.agent != pi.TABLE.key
-        )  # pi asks for no permissions
+        # pi asks for no permissions.
+        report = summary.to_status_report(hides_approvals=agent_process.agent != pi.TABLE.key)
         session = Session(
             agent_process.agent,
             conversation.id,
@@ -273,9 +270,8 @@ def _parse_log_header(data: bytes) -> tuple[str, float, str]:
     """Return the id, creation time and folder from a log's first line. The id is empty for a sub-agent."""
     header = parse_json_object(data.partition(b"\n")[0])
     name = get_nested_text(header, "sessionId") or get_nested_text(header, "id")
-    created = (
-        parse_timestamp(header.get("startTime") or header.get("timestamp")) + 1
-    )  # round up, as the milliseconds were dropped
+    # Round up, as the milliseconds were dropped.
+    created = parse_timestamp(header.get("startTime") or header.get("timestamp")) + 1
     return name if get_nested_text(header, "kind") in {"main", ""} else "", created, get_nested_text(header, "cwd")
 
 

@@ -18,7 +18,7 @@ from sot_tui.fleet import labels
 from sot_tui.work import changes, git, summary
 
 if TYPE_CHECKING:
-    from sot_tui.agents.transcripts.reading.excerpt import ConversationExcerpt
+    from sot_tui.agents.transcripts.reading.entries import ConversationExcerpt
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 

@@ -21,7 +21,7 @@ from sot_tui.agents.definition import AgentDefinition, Argv, expand_home
 from sot_tui.agents.doors import own_server
 from sot_tui.base import paths, user_input
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows.resume import resuming

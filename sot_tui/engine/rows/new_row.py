@@ -18,7 +18,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.released_texts import NAME_TAKEN, NO_BASE
 from sot_tui.engine.command_types.rows import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions

@@ -6,8 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import PROMPT, TranscriptEntry
-from sot_tui.agents.transcripts.reading.excerpt import ConversationExcerpt, read_excerpt
+from sot_tui.agents.transcripts.reading.entries import PROMPT, ConversationExcerpt, TranscriptEntry, read_excerpt
 from sot_tui.base import paths
 from sot_tui.history.agent_task import find_transcript
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.comm import names
 from sot_tui.engine.client import (
     CreateRow,

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.content import Content
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow, FolderSuggestions, StartRowResult, format_command_failure

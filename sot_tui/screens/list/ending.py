@@ -10,8 +10,8 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.engine.client import (
     CommandOutcome,
     DiscardPreview,

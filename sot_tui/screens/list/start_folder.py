@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 
-from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.fleet import labels
 from sot_tui.fleet.roster import get_roster
 from sot_tui.screens.dialogs.spawn_suggestions import paint_suggestion

@@ -12,12 +12,13 @@ from sot_tui.base.clock import format_age, has_timestamp_format
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREADABLE_FIELD, build_record_for_this_process
-from sot_tui.comm import cursor, letter_case, lock_inspection, mounts, names, registry
+from sot_tui.comm import cursor, lock_inspection, mounts, names, registry
 from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, has_unrelated_files_in_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet.values import STUCK_LOCK_SECS
+from sot_tui.session import handle_spelling
 from sot_tui.setup import probes
 from sot_tui.setup.checks import machine_checks
 from sot_tui.setup.checks.finding import (
@@ -320,7 +321,7 @@ def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFind
 def _report_shared_inboxes(home: CommHome, snapshot: Registry) -> list[DoctorFinding]:
     """Report two registered addresses that share an inbox file. An older release or another client can cause it."""
     for handle in filter(names.is_file_safe_handle, snapshot.entries_by_handle):
-        for other in letter_case.find_handles_sharing_inbox(home, handle, snapshot.entries_by_handle):
+        for other in handle_spelling.find_handles_sharing_inbox(home, handle, snapshot.entries_by_handle):
             fact = f"@{handle} and @{other} read each other's messages, because this disk ignores letter case"
             step = f"sot-tui leave --name {quote_for_shell(other)}"
             return [fault("letter case", fact, step)]

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import start_options
+from sot_tui.agents import catalog, start_options
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
 from sot_tui.agents.definition import SANDBOX_STEP
-from sot_tui.agents.doors import plugin_state
-from sot_tui.base import program
+from sot_tui.agents.doors.plugin_errors import read_plugin_error
+from sot_tui.agents.sessions.discovery import SessionScanner
+from sot_tui.base import processes, program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
@@ -169,7 +170,7 @@ def check_agent_start_options(
 def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list[DoctorFinding]:
     """Warn about running Claude Code sessions in which sot-tui's plugin is not connected to the engine."""
     step = "restart that agent; if it runs in another terminal, first run sot-tui setup"
-    return [warn("prompts", problem, step) for problem in plugin_state.find_plugin_problems(home, environ)]
+    return [warn("prompts", problem, step) for problem in find_plugin_problems(home, environ)]
 
 
 def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
@@ -186,3 +187,34 @@ def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, h
     if not has_hooks:  # the warning about the hooks has the same fix
         return [ok(what, "comes with the hooks, which are missing too", SETUP, quiet=True)]
     return [warn(what, "not installed, so in other terminals it cannot be prompted", SETUP)]
+
+
+def find_plugin_problems(home: CommHome, environ: Mapping[str, str]) -> list[str]:
+    """Return a message for each plugin that does not run or has met an error, and for a server's error."""
+    machine = SessionScanner(home, environ)
+    try:
+        sessions = [
+            session
+            for session in machine.scan_sessions()
+            if session.pid and catalog.get_agent_definition(session.agent).prompts_by == "plugin"
+        ]
+    finally:
+        machine.close()
+    relays = (
+        pid
+        for pid in processes.list_all_pids() or ()
+        if sessions and processes.read_arguments_or_process_name(pid)[-1:] == ["prompt-channel"]
+    )
+    connected = {next(processes.iter_ancestors(pid), 0) for pid in relays}
+    errors = [
+        f"the plugin in {session.folder} got an error from {catalog.get_agent_definition(session.agent).name}: {error}"
+        for session in sessions
+        if (error := read_plugin_error(home, environ, session.pid))
+    ]
+    missing = [
+        f"the plugin does not run in {catalog.get_agent_definition(session.agent).name} in {session.folder}, "
+        "so prompts " + ("are typed into its terminal" if session.row else "cannot reach it")
+        for session in sessions
+        if session.pid not in connected
+    ]
+    return [*filter(None, [machine.error]), *errors, *missing]

@@ -1,4 +1,4 @@
-"""`doctor`'s checks of this machine: its clock, name, settings, commands and scripts."""
+"""`doctor`'s checks of this machine: its clock, name, settings, commands, scripts and past crashes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import os
 import stat
 from contextlib import suppress
 
-from sot_tui.base import about, paths, program
+from sot_tui.base import about, crash_log, paths, program
 from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import BIN_VARIABLE, NAME
@@ -17,6 +17,7 @@ from sot_tui.fleet import former_names, from_registry, snoozes
 from sot_tui.keys.settings import load_keymap
 from sot_tui.setup import libraries, missing_steps, probes, scripts
 from sot_tui.setup.checks.finding import (
+    DoctorCheckInputs,
     DoctorFinding,
     FindingLevel,
     PathStatResult,
@@ -32,7 +33,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.setup.checks.finding import DoctorCheckInputs
+
+RECENT_SECS = 7 * 86400
+"""An older crash is still mentioned, but is no longer a warning."""
 
 
 class TimestampFromOtherProcess(NamedTuple):
@@ -233,3 +236,24 @@ def assess_installed_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
             return warn(what, fact, f"{install} --force")
         case ScriptsInstallState.UNREAD:
             return fault(what, f"{status.folder}: {status.error}", f"ls -la {quote_for_shell(status.folder)}")
+
+
+def check_crash_log(subject: DoctorCheckInputs) -> list[DoctorFinding]:
+    """Report when the dashboard last crashed, and where the traceback is."""
+    path = crash_log.crash_log_path(os.environ)
+    try:
+        crashed_at = crash_log.last_crash_time(subject.home.disk, os.environ)
+    except OSError:
+        return []  # the check of the state root reports this
+    if crashed_at is None:
+        return []
+    age = subject.home.clock.now() - crashed_at
+    fact = f"the dashboard crashed {format_age(max(age, 0))} ago; attach {path} to a bug report"
+    return [
+        DoctorFinding(
+            FindingLevel.WARN if age < RECENT_SECS else FindingLevel.OK,
+            "crash",
+            fact,
+            f"tail -n 40 {quote_for_shell(path)}",
+        )
+    ]

@@ -11,7 +11,7 @@ from sot_tui.base import clock, jsonline, options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.history import index, search, wording
+from sot_tui.history import index, search
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
 
@@ -81,7 +81,7 @@ def main(argv: list[str]) -> int:
 
 def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
     return {
-        **wording.serialize_search_hit_location(hit),
+        **search.serialize_search_hit_location(hit),
         "title": hit.title or None,
         "updated": clock.format_timestamp(hit.file.modified_at),
         "role": hit.role,
@@ -93,6 +93,6 @@ def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
 def _format_search_hit(hit: search.ConversationHit) -> str:
     head = f"{hit.file.id}  {clock.format_time(hit.file.modified_at)}  {hit.file.source.format.table.key}  {hit.folder}"
     return (
-        f"{sanitize_line(head)}\n    {wording.get_message_author_name(hit, hit.role)}, line {hit.line}: "
+        f"{sanitize_line(head)}\n    {search.get_message_author_name(hit, hit.role)}, line {hit.line}: "
         f"{sanitize_line(hit.text)}\n"
     )

@@ -10,7 +10,7 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.history import finished, wording
+from sot_tui.history import finished, search
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 
@@ -53,7 +53,7 @@ def main(argv: list[str]) -> int:
 
 def _turn_as_json(group: finished.FinishedTurnGroup, turn: finished.FinishedTurn) -> dict[str, object]:
     return {
-        **wording.serialize_search_hit_location(turn.hit),
+        **search.serialize_search_hit_location(turn.hit),
         "project": group.project or None,
         "today": group.period == finished.TODAY,
         "asked": turn.hit.text or None,

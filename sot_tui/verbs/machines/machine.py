@@ -12,7 +12,7 @@ from sot_tui.verbs.machines import listings, remote_agents
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import bridge, endpoints
-from sot_tui.wire.machines import adding, installing, ssh, stored
+from sot_tui.wire.machines import adding, ssh, stored
 from sot_tui.wire.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
 
 USAGE = """\
@@ -110,8 +110,7 @@ def _confirm_install(reason: str) -> bool:
     print_stderr(f"{reason}.")
     os.write(
         2,
-        f"Install sot-tui {about.get_package_version()} there, "
-        f"for your account ({installing.LOCATION})? [y/N] ".encode(),
+        f"Install sot-tui {about.get_package_version()} there, for your account ({adding.LOCATION})? [y/N] ".encode(),
     )
     return sys.stdin.readline().strip().lower() in {"y", "yes"}
 

@@ -1,23 +1,70 @@
 """Adds a remote machine: connects to it, installs sot-tui if asked, starts its daemon and saves it in the list.
 
 Both `sot-tui machine add` and the dashboard use this module. Its functions block.
+
+sot-tui is on no package index, so its files are sent over ssh as a wheel, the only way to get exactly the same version.
+The remote machine downloads the dependencies itself. Root is not needed: an existing pipx or uv installation is
+replaced, and otherwise sot-tui gets its own virtualenv.
 """
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.base import about
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.wire import client as wire, endpoints
-from sot_tui.wire.machines import installing, ssh, stored
+from sot_tui.wire.machines import ssh, stored
 from sot_tui.wire.machines.daemon_session import LOGIN_SECS, RemoteDaemonSession
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from sot_tui.comm.home import CommHome
     from sot_tui.wire.machines.stored import RemoteMachine
+
+LOCATION = "~/.local/share/sot-tui"
+"""Where a first installation goes on the other machine."""
+INSTALL_SECS = 900.0
+_INSTALLED = "installed: "
+_WHEEL_FIELDS = "Wheel-Version: 1.0\nGenerator: sot-tui\nRoot-Is-Purelib: true\nTag: py3-none-any"
+_OUTPUT_BYTES = 1 << 13
+_PACKAGE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+_SCRIPT = rf"""
+exec 2>&1;
+folder=$(mktemp -d) || exit; trap "rm -rf \"$folder\"" EXIT;
+wheel="$folder/$1"; cat >"$wheel" || exit;
+bin="$HOME/.local/bin"; venv="$HOME/.local/share/sot-tui"; program="$bin/sot-tui";
+PATH="$PATH:$bin:$HOME/.cargo/bin:/opt/homebrew/bin:/usr/local/bin";
+case $(readlink "$program") in
+  */pipx/*) pipx install --force "$wheel" || exit;;
+  */uv/tools/*) uv tool install -q --force --reinstall "$wheel" || exit;;
+  *)
+    for python in python3 python3.14 python3.13 python3.12 python3.11 none; do
+      "$python" -c "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))" 2>/dev/null && break;
+    done;
+    if [ "$python" != none ]; then
+      "$python" -m venv "$venv" && "$venv/bin/python" -m pip install -q --disable-pip-version-check "$wheel" || exit;
+    elif command -v uv >/dev/null; then
+      uv venv -q --allow-existing --python ">=3.11" "$venv" && uv pip install -q --python "$venv" "$wheel" || exit;
+    else
+      echo "it needs Python 3.11 or newer with its venv module, or uv"; exit 1;
+    fi;
+    mkdir -p "$bin";
+    if [ -L "$program" ] || [ ! -e "$program" ]; then
+      ln -sf "$venv/bin/sot-tui" "$program";
+    else
+      program="$venv/bin/sot-tui";
+    fi;
+    [ -e "$bin/sotd" ] || ln -sf "$venv/bin/sotd" "$bin/sotd";;
+esac;
+echo; echo "{_INSTALLED}$program"
+"""
+"""Reads the wheel from stdin; `$1` is its file name. It is sent as one line, because tcsh cannot pass on a break."""
 
 
 class AddedMachine(NamedTuple):
@@ -49,9 +96,7 @@ def add_machine(
     stored.raise_if_machine_cannot_be_added(listed, machine)
     machine = machine._replace(program=next((old.program for old in listed if old.target == machine.target), ""))
     if install:
-        machine = machine._replace(
-            program=installing.install_this_version(home, environ, machine, may_prompt=may_prompt)
-        )
+        machine = machine._replace(program=install_this_version(home, environ, machine, may_prompt=may_prompt))
     with RemoteDaemonSession(home, environ, machine, login_secs=None if may_prompt else LOGIN_SECS) as session:
         daemon = session.connect()
     if daemon.session == _query_local_engine_session_id(home, environ):
@@ -67,3 +112,86 @@ def _query_local_engine_session_id(home: CommHome, environ: Mapping[str, str]) -
     caller = wire.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "")
     reply = wire.send_request(home.clock, endpoint, caller, "hello", {}, 2.0) if endpoint else None
     return reply.payload.get("session_id") if isinstance(reply, wire.DaemonResponse) else None
+
+
+def install_this_version(
+    home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, *, may_prompt: bool
+) -> str:
+    """Install sot-tui on a remote machine and return the path of the installed program.
+
+    Raises RefusedError, or its subclass MachineUnreachable.
+    """
+    import select  # noqa: PLC0415  (only needed here)
+
+    name, wheel = build_wheel()
+    command = " ".join(map(ssh.quote_for_login_shell, ("sh", "-c", " ".join(_SCRIPT.split()), "sh", name)))
+    unsent, output, deadline = memoryview(wheel), b"", home.clock.monotonic() + INSTALL_SECS
+    with ssh.start_ssh(home, environ, machine, command, may_prompt=may_prompt) as process:
+        assert process.stdin and process.stdout and process.stderr  # noqa: S101, PT018  (for mypy)
+        outputs = [process.stderr, process.stdout]
+        try:
+            while process.stdout in outputs and (remaining := deadline - home.clock.monotonic()) > 0:
+                readable, writable, _ = select.select(outputs, [process.stdin] if unsent else [], [], remaining)
+                for pipe in readable:
+                    chunk = os.read(pipe.fileno(), _OUTPUT_BYTES)
+                    output = (output + chunk)[-_OUTPUT_BYTES:]
+                    outputs = [other for other in outputs if chunk or other is not pipe]
+                if writable and not (unsent := _write_chunk_to_pipe(process.stdin.fileno(), unsent)):
+                    process.stdin.close()
+        finally:
+            process.kill()
+    lines = [line for line in output.decode("utf-8", "replace").splitlines() if line.strip()]
+    if path := next((line.removeprefix(_INSTALLED) for line in lines if line.startswith(_INSTALLED)), None):
+        return path
+    error = ssh.build_ssh_exit_error(machine, ssh.SSH_FAILED, output)
+    raise type(error)(f"sot-tui could not be installed on {machine.name}: {sanitize_line(error.message, 300)}")
+
+
+def _write_chunk_to_pipe(descriptor: int, data: memoryview) -> memoryview:
+    """Write one chunk to a ready pipe without blocking. Return the unwritten bytes, or b"" if the pipe is closed."""
+    try:
+        return data[os.write(descriptor, data[:512]) :]
+    except BrokenPipeError:
+        return data[:0]
+
+
+def build_wheel() -> tuple[str, bytes]:
+    """Return the file name and contents of a wheel with the running version. Raises RefusedError or OSError."""
+    import base64  # noqa: PLC0415  (these are slow to import, and rarely needed)
+    import hashlib  # noqa: PLC0415
+    import io  # noqa: PLC0415
+    import zipfile  # noqa: PLC0415
+    from importlib import metadata  # noqa: PLC0415
+
+    try:
+        installed = metadata.distribution("sot-tui")
+    except metadata.PackageNotFoundError:
+        raise RefusedError("this copy of sot-tui is not installed, so it cannot be installed elsewhere") from None
+    release = f"sot_tui-{about.get_package_version()}"
+    fields = ["Metadata-Version: 2.1", "Name: sot-tui", f"Version: {about.get_package_version()}"]
+    for key in ("Requires-Python", "Requires-Dist", "Provides-Extra"):
+        fields += [f"{key}: {value}" for value in installed.metadata.get_all(key) or ()]
+    texts = {
+        "sot_tui/COMMIT": about.read_build_commit(),
+        "sot_tui/COMMIT_TIME": about.read_commit_time(),
+        f"{release}.dist-info/METADATA": "\n".join(fields),
+        f"{release}.dist-info/WHEEL": _WHEEL_FIELDS,
+        f"{release}.dist-info/entry_points.txt": installed.read_text("entry_points.txt") or "",
+    }
+    files = dict(_read_package_files()) | {name: f"{text}\n".encode() for name, text in texts.items()}
+    record, archive = "", io.BytesIO()
+    with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as wheel:
+        for name, data in files.items():
+            wheel.writestr(name, data)
+            digest = base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()
+            record += f"{name},sha256={digest},{len(data)}\n"
+        wheel.writestr(f"{release}.dist-info/RECORD", f"{record}{release}.dist-info/RECORD,,\n")
+    return f"{release}-py3-none-any.whl", archive.getvalue()
+
+
+def _read_package_files() -> Iterator[tuple[str, bytes]]:
+    for folder, subfolders, files in os.walk(_PACKAGE):
+        subfolders[:] = sorted(set(subfolders) - {"__pycache__"})
+        for name in sorted(files):
+            with open(f"{folder}/{name}", "rb") as file:
+                yield os.path.relpath(f"{folder}/{name}", os.path.dirname(_PACKAGE)), file.read()

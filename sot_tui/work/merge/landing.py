@@ -11,11 +11,11 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.branches import landed, stacked
-from sot_tui.work.merge import in_place, locking, moving, passed_trees, plan as plans, steps, uncommitted, wording
+from sot_tui.work.merge import locking, moving, passed_trees, plan as plans, steps, uncommitted, wording
 from sot_tui.work.merge.build import BuiltMergeCommit
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
-from sot_tui.work.merge.merge_log import log_merge_event
 from sot_tui.work.merge.moving import BuiltTask
+from sot_tui.work.merge.records import log_merge_event
 from sot_tui.work.merge.workbench import Workbench
 
 if TYPE_CHECKING:
@@ -229,7 +229,7 @@ class _Landing:
             raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, message)
         steps.raise_if_merge_is_blocked(plan, options)
         if plan.is_in_place:
-            plan = in_place.predict_commit(plan)
+            plan = moving.predict_commit(plan)
         elif plan.will_commit_uncommitted_files(options):
             plan = self._commit_files(position, plan, replaced)
             steps.raise_if_merge_is_blocked(plan, options)

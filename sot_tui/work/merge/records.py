@@ -1,13 +1,20 @@
 """Records a repository's latest merges, to undo one or to find out after a crash whether it completed.
 
 A merge is recorded before its target branch moves, so a record alone proves nothing. The merge counts as done only if
-the target branch contains its commit. Merges that land together have the same `old` and `new`.
+the target branch contains its commit. Merges that land together have the same `old` and `new`. Each merge and undo also
+goes to the event log, with who asked for it.
 """
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
+
+from sot_tui.base import log_file, paths
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line
 from sot_tui.work import git
 from sot_tui.work.merge import locking
 from sot_tui.work.merge.context import MergeContext
@@ -85,3 +92,14 @@ def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -
 
 def _open_records_file(home: CommHome, common: str) -> JsonFile:
     return JsonFile(home.disk, f"{locking.get_merge_state_folder(common)}/merges.json")
+
+
+def log_merge_event(context: MergeContext, project: str, text: str, *, good: bool) -> None:
+    """Write a line about a merge in `project` to the event log. A failure to write it is ignored."""
+    line = f"asked by {context.requester}, in {project}: {text}"
+    if context.log:
+        context.log(line, good)
+        return
+    data = f"{format_timestamp(context.home.clock.now())} merge {sanitize_line(line)}\n".encode("utf-8", "replace")
+    with suppress(OSError):
+        log_file.append_with_rotation(context.home.disk, paths.events_log_path(os.environ), data)

@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
-from sot_tui.work.merge.merge_log import log_merge_event
+from sot_tui.work.merge.records import log_merge_event
 from sot_tui.work.merge.wording import describe_updated_folder
 from sot_tui.work.working_copy import setup_command
 

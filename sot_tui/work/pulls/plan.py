@@ -103,9 +103,8 @@ def plan_pull_request(
     except SotError:
         if (pull := tracker.find_cached_pull_request(checkout).pull) is None or pull.state != MERGED:
             raise
-        return plan_clean_up_after_merge(
-            home, plan._replace(pull=pull), occupants
-        )  # a merge is final, so the cache will do
+        # A merge is final, so the cache will do.
+        return plan_clean_up_after_merge(home, plan._replace(pull=pull), occupants)
     tracker.link_folder_to_pull_request(folder, checkout)
     if pull and not pull.is_open and into and _strip_remote_prefix(into, layout) != pull.base:
         pull = None  # the same work is now meant for another branch

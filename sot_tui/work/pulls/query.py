@@ -291,9 +291,8 @@ def _tally_checks(rollup: Any, head: str) -> tuple[int, int, int, list[FeedbackI
             )
             url = _get_nested_string(run, "detailsUrl") or _get_nested_string(run, "targetUrl")
             failed.append(FeedbackItem(f"{FAILED_CHECK}:{run.get('id') or f'{head}:{name}'}", name, (("", text),), url))
-    if (
-        _get_nested_value(rollup, "contexts", "pageInfo", "hasNextPage") and not failed
-    ):  # the total covers the unread checks too
+    # The total covers the unread checks too.
+    if _get_nested_value(rollup, "contexts", "pageInfo", "hasNextPage") and not failed:
         total = _get_nested_string(rollup, "state")
         running = running or int(total in _RUNNING)
         if total not in _PASSED | _RUNNING:

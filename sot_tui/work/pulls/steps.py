@@ -14,7 +14,7 @@ from sot_tui.work import gh, remove_worktree
 from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.merge import cleanup, workbench
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
-from sot_tui.work.merge.merge_log import log_merge_event
+from sot_tui.work.merge.records import log_merge_event
 from sot_tui.work.pulls import description, feedback, push, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
 from sot_tui.work.pulls.tracking import PullRequestTracker

@@ -65,9 +65,8 @@ class PullRequestTracker:
         status, link = self._find_cached_status_and_build_link(checkout)
         if self.cache.read().links.get(folder) != link:
             with suppress(OSError), self.cache.edit_under_lock() as contents:
-                status, link = self._find_cached_status_and_build_link(
-                    checkout
-                )  # another process may have opened one meanwhile
+                # Another process may have opened one meanwhile.
+                status, link = self._find_cached_status_and_build_link(checkout)
                 contents.links.pop(folder, None)
                 contents.links.update({folder: link} if link else {})
         return status

@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session import greeting
+from sot_tui.session import start
 from tests.answers.scripted_claude import ScriptedClaude
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.fake_session import NOW, FakeSession
@@ -208,7 +208,7 @@ def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_the
 
     home = session.home._replace(clock=Clock(NOW))
     began = home.clock.monotonic()
-    assert "You are @alpha-" in greeting.join_and_build_instructions(
+    assert "You are @alpha-" in start.join_and_build_instructions(
         home, session.who_am_i(), session.environ, str(session.cwd), "startup"
     )
 

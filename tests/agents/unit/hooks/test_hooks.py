@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.clock import Timestamp
 from sot_tui.comm import facts
 from sot_tui.hooks import heartbeat, hook_events
-from sot_tui.session import greeting, joining, scratch, turns
+from sot_tui.session import joining, scratch, start, turns
 from sot_tui.session.joining import JoinRequest
 from tests.support.fake_session import NOW, FakeSession
 from tests.support.joined_session import KEY, MAIL, JoinedSession
@@ -257,7 +257,7 @@ def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_no
 
 
 def greet(session: FakeSession, source: str) -> str:
-    return greeting.join_and_build_instructions(
+    return start.join_and_build_instructions(
         session.home, session.who_am_i(), session.environ, str(session.cwd), source
     )
 
