@@ -50,11 +50,9 @@ def update_terminal_status(previous: TerminalStatus, source: str, text: str, now
     if source == report.REPORT:
         status = report.apply_osc_status_report(previous.report, text, now)
         viewed = previous.viewed and (status.state, status.says) == (previous.report.state, previous.report.says)
-        return (
-            previous._replace(report=status, title="", progress="", viewed=viewed)
-            if status != previous.report
-            else previous
-        )
+        if status != previous.report:
+            return previous._replace(report=status, title="", progress="", viewed=viewed)
+        return previous
     if previous.report.state:
         return previous
     text = text[: report.NAME_LIMIT]

@@ -93,12 +93,10 @@ def _format_timestamp_cached(seconds: int) -> Timestamp:
 def _parse_timestamp_cached(text: str) -> float | None:
     if not has_timestamp_format(text):
         return None
-    midnight, hour, minute, second = (
-        _date_to_epoch_seconds(text[:10]),
-        int(text[11:13]),
-        int(text[14:16]),
-        int(text[17:19]),
-    )
+    midnight = _date_to_epoch_seconds(text[:10])
+    hour = int(text[11:13])
+    minute = int(text[14:16])
+    second = int(text[17:19])
     if midnight is None or not (hour < 24 and minute < 60 and second < 61):
         return None
     return float(midnight + hour * 3600 + minute * 60 + second)

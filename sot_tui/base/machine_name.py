@@ -43,10 +43,8 @@ def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfoProvid
 
 def store_machine_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfoProvider) -> None:
     """Store the machine's name and id. Raises OSError."""
-    stored, fields = (
-        JsonFile(disk, machine_name_file_path(environ)),
-        {"id": procs.machine_id(), "name": get_stable_machine_name(environ, procs)},
-    )
+    stored = JsonFile(disk, machine_name_file_path(environ))
+    fields = {"id": procs.machine_id(), "name": get_stable_machine_name(environ, procs)}
     with suppress(FileNotFoundError, DamagedFileError):
         if stored.read(dict) == fields:
             return

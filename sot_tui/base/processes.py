@@ -328,11 +328,9 @@ def find_row_id_of_process(pid: int) -> str | UnknownProcessInfo:
             return os.path.basename(parse_capsule_folder(argv)) or UNKNOWN
     if variables and variables[ROW_VARIABLE]:
         return variables[ROW_VARIABLE]
-    return (
-        UNKNOWN
-        if variables is UNKNOWN or has_uninspectable_ancestor(pid) or may_be_orphan_of_agent_terminal(pid)
-        else ""
-    )
+    if variables is UNKNOWN or has_uninspectable_ancestor(pid) or may_be_orphan_of_agent_terminal(pid):
+        return UNKNOWN
+    return ""
 
 
 def has_uninspectable_ancestor(pid: int) -> bool:

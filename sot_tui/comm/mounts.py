@@ -93,10 +93,8 @@ def find_mount(path: str, mounts: tuple[Mount, ...]) -> Mount | None:
     ]
     if not roots:
         return None
-    current, candidates = (
-        roots[-1],
-        [mount for mount in mounts if mount.parent != mount.id and _mount_point_contains(mount.point, path)],
-    )
+    current = roots[-1]
+    candidates = [mount for mount in mounts if mount.parent != mount.id and _mount_point_contains(mount.point, path)]
     for _ in candidates:  # bounded, so that a cycle (which no kernel lists) cannot hang
         children = [mount for mount in candidates if mount.parent == current.id]
         if not children:

@@ -95,11 +95,9 @@ def parse_question(line: bytes, handle: str) -> AgentToAgentQuestion | None:
     text = frame.msg[head.end() :].rsplit(_ANSWER_HINT, 1)[0]
     choices = tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2]))
     since = parse_timestamp(frame.ts) or 0.0
-    return (
-        AgentToAgentQuestion(head[1], frame.sender, handle, text, choices, since)
-        if len(text) <= MAX_TEXT_CHARS
-        else None
-    )
+    if len(text) <= MAX_TEXT_CHARS:
+        return AgentToAgentQuestion(head[1], frame.sender, handle, text, choices, since)
+    return None
 
 
 def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict[str, AgentToAgentQuestion]:

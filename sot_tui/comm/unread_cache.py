@@ -48,11 +48,9 @@ def compute_inbox_fingerprint(home: CommHome, descriptor: int, cursor: bytes, en
 def load_cached_count(home: CommHome, handle: str, descriptor: int, cursor: bytes) -> CachedUnreadCount:
     """Return an inbox's cached unread count, or an empty count if none is cached or the cached one is out of date."""
     count = _cache.get(home.inbox_path(handle), CachedUnreadCount())
-    return (
-        count
-        if count.fingerprint == compute_inbox_fingerprint(home, descriptor, cursor, count.end)
-        else CachedUnreadCount()
-    )
+    if count.fingerprint == compute_inbox_fingerprint(home, descriptor, cursor, count.end):
+        return count
+    return CachedUnreadCount()
 
 
 def store_cached_count(home: CommHome, handle: str, count: CachedUnreadCount) -> None:

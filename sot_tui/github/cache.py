@@ -83,11 +83,9 @@ class PullRequestCache:
     def read(self) -> PullRequestCacheContents:
         """Return everything that is cached. A damaged file counts as empty."""
         contents = self._file.read_or_default(_parse_pull_request_cache, None)
-        return (
-            self._legacy_file.read_or_default(_parse_legacy_pull_request_cache, PullRequestCacheContents({}, {}))
-            if contents is None
-            else contents
-        )
+        if contents is None:
+            return self._legacy_file.read_or_default(_parse_legacy_pull_request_cache, PullRequestCacheContents({}, {}))
+        return contents
 
     def fingerprint(self) -> tuple[int, ...] | None:
         return self._file.disk.fingerprint(self._file.path)

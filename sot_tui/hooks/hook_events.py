@@ -134,11 +134,9 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
 
     def apply_interrupt_to_entry(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
         updated = facts.apply_status_to_registry_entry(entry, StatusSubcommand.STOP, None, "", now)
-        return (
-            facts.apply_status_to_registry_entry(updated, StatusSubcommand.IDLE, None, "", now)
-            if updated.get("done") and not entry.get("done")
-            else updated
-        )
+        if updated.get("done") and not entry.get("done"):
+            return facts.apply_status_to_registry_entry(updated, StatusSubcommand.IDLE, None, "", now)
+        return updated
 
     turns.record_turn_end(home, context.self_file)
     if entry_updates.get_own_registry_entry(context) is None:

@@ -69,11 +69,9 @@ def build_launch_arguments(
 def build_launch_env_variables(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
     name = start_options.get_hook_loading_options(table).config_variable
-    return (
-        {name: f"{start_options.agent_startup_files_folder(environ)}/{table.key}.json"}
-        if name and name not in environ
-        else {}
-    )
+    if name and name not in environ:
+        return {name: f"{start_options.agent_startup_files_folder(environ)}/{table.key}.json"}
+    return {}
 
 
 def write_agent_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> None:

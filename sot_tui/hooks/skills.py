@@ -94,11 +94,9 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
     if data == expected:
         return SkillFileState.OURS
     body, _, rest = data.rpartition(_SEAL_PREFIX)
-    return (
-        SkillFileState.OTHER
-        if _append_content_hash(body, rest.partition(_SEAL_SUFFIX)[2]) == data
-        else SkillFileState.FOREIGN
-    )
+    if _append_content_hash(body, rest.partition(_SEAL_SUFFIX)[2]) == data:
+        return SkillFileState.OTHER
+    return SkillFileState.FOREIGN
 
 
 def install_skill(home: CommHome, path: str, name: str) -> SkillFileState:

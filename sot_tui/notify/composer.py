@@ -223,11 +223,9 @@ class SummaryCommandRunner:
         with process:
             try:
                 result = self._send_request_and_read_output(process, line, deadline)
-                return (
-                    result
-                    if isinstance(result, GeneratedPushSummary)
-                    else parse_summary_response(*result, label, refresh=refresh)
-                )
+                if isinstance(result, GeneratedPushSummary):
+                    return result
+                return parse_summary_response(*result, label, refresh=refresh)
             except OSError:
                 return GeneratedPushSummary(error=FAILED)
             finally:

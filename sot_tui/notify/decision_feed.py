@@ -88,11 +88,9 @@ def parse_push_decision(line: bytes) -> LoggedPushDecision | None:
 
 def _explain_missing_summary(match: re.Match[str]) -> str:
     reason = match[1]
-    return (
-        f"; in the agent's own words, not in one sentence: {reason}"
-        if reason and reason not in _HARMLESS_REASONS
-        else ""
-    )
+    if reason and reason not in _HARMLESS_REASONS:
+        return f"; in the agent's own words, not in one sentence: {reason}"
+    return ""
 
 
 def parse_timestamp(timestamp: str) -> float | None:

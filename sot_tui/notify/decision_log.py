@@ -69,11 +69,9 @@ class PushSendResult(NamedTuple):
         """The text that says in the log why a push was postponed or not sent. It is appended to the logged reason."""
         if self.delivered or self.postponed:
             return self.postponed
-        return (
-            f"{CAUSE_PREFIX}{self.user_fixable_failure_cause}{NOT_SENT}"
-            if self.user_fixable_failure_cause
-            else NOT_SENT
-        )
+        if self.user_fixable_failure_cause:
+            return f"{CAUSE_PREFIX}{self.user_fixable_failure_cause}{NOT_SENT}"
+        return NOT_SENT
 
 
 class DecisionLogEntry(NamedTuple):

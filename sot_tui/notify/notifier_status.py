@@ -68,11 +68,9 @@ class PhonePushStatus(NamedTuple):
 
 
 def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Config) -> PhonePushStatus:
-    state_dir, path, hours = (
-        settings.notify_state_dir(environ),
-        settings.get_notify_socket_path(environ),
-        quiet.read_quiet_hours(config),
-    )
+    state_dir = settings.notify_state_dir(environ)
+    path = settings.get_notify_socket_path(environ)
+    hours = quiet.read_quiet_hours(config)
     target = settings.read_push_target(home, environ)
     rate_limit_warning = (
         rate_limit.RateLimitFile(home, state_dir, target).read().format_warning(home.clock.now()) if target else ""

@@ -140,11 +140,9 @@ def _make_dedup_key_for_open_dialog(key: str) -> str:
 def _should_push_without_hook(
     fleet: Fleet, agent: AgentView, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
-    evidence, row, since = (
-        agent.evidence,
-        agent.row,
-        need.since or now,
-    )
+    evidence = agent.evidence
+    row = agent.row
+    since = need.since or now
     session, is_old_enough = evidence.session, now - since >= DIALOG_DELAY_SECS
     table = catalog.find_agent_by_app_name(evidence.report.app) or catalog.get_agent_definition(
         session.agent or (row.agent if row else "")

@@ -47,11 +47,9 @@ class StatusUpdate(NamedTuple):
 
 def get_own_registry_entry(context: SessionIdentity) -> dict[str, Any] | None:
     """Return this session's registry entry; None if it has not joined."""
-    return (
-        context.registry_snapshot.entry(context.name)
-        if context.name and isinstance(context.registry_snapshot, Registry)
-        else None
-    )
+    if context.name and isinstance(context.registry_snapshot, Registry):
+        return context.registry_snapshot.entry(context.name)
+    return None
 
 
 def apply_status_updates(

@@ -61,11 +61,9 @@ def choose_handle(state: HandleChoiceInputs, context: SessionIdentity, requested
             reason = handle_spelling.format_shared_inbox_error(requested, other)
             return HandleChoice("", (f"comm-join.sh: REFUSING to join: {reason}; choose another name",))
         row = _find_terminal_holding_address(snapshot, requested, context, clearance)
-        return (
-            HandleChoice("", (_format_address_in_use_error(requested, row),))
-            if row
-            else HandleChoice(requested, _format_takeover_warning(state, requested))
-        )
+        if row:
+            return HandleChoice("", (_format_address_in_use_error(requested, row),))
+        return HandleChoice(requested, _format_takeover_warning(state, requested))
     previous = _get_handle_from_self_file(context)
     if not previous:
         return _choose_derived_handle(state, context)
@@ -132,11 +130,9 @@ class _AddressUnavailableMessage(NamedTuple):
 
     def make_handle_choice_with_warnings(self, handle: str) -> HandleChoice:
         line = f"{self.before}{handle}{self.after}"
-        return (
-            HandleChoice(handle, (line, _format_handle_still_in_use_warning(self.live_handle, handle)), True)
-            if self.live_handle
-            else HandleChoice(handle, (line,))
-        )
+        if self.live_handle:
+            return HandleChoice(handle, (line, _format_handle_still_in_use_warning(self.live_handle, handle)), True)
+        return HandleChoice(handle, (line,))
 
 
 def _describe_handle_collision(state: HandleChoiceInputs, handle: str) -> _AddressUnavailableMessage:

@@ -80,10 +80,8 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
     if not isinstance(snapshot, registry.Registry):
         return ""
     owners = AddressOwnerLookup(home, environ, context.project, context.self_file.path)
-    project, host = (
-        names.sanitize_name_for_handle(context.project.repo, names.BASE_LIMIT),
-        names.build_handle_host_suffix(context.handle_host),
-    )
+    project = names.sanitize_name_for_handle(context.project.repo, names.BASE_LIMIT)
+    host = names.build_handle_host_suffix(context.handle_host)
     numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MAX_SESSIONS + 1))
     for name in filter(names.is_file_safe_handle, (environ.get("SOT_COMM_NAME", ""), *numbered)):
         is_row_handle = bool((snapshot.entry(name) or {}).get("workspace_id"))

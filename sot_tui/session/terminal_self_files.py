@@ -146,11 +146,9 @@ def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: s
     Raises UnreadableError if the folder cannot be read. An empty result could make a session use another's address.
     """
     try:
-        return (
-            list(home.disk.listdir(terminal_self_files_folder(environ, host)))
-            if os.path.isdir(terminal_self_files_folder(environ, host))
-            else []
-        )
+        if os.path.isdir(terminal_self_files_folder(environ, host)):
+            return list(home.disk.listdir(terminal_self_files_folder(environ, host)))
+        return []
     except OSError as error:
         raise UnreadableError(
             f"{terminal_self_files_folder(environ, host)} could not be read, "

@@ -236,11 +236,9 @@ def _install_into_account(home: CommHome, change: AccountSetupChange, *, notify:
 
     def add_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:
         current = _add_hook_entries(target, current, notify=notify) if SetupComponent.HOOKS in parts else current
-        return (
-            status_line.with_status_line_installed(current, target.environ)
-            if SetupComponent.STATUS_LINE in parts
-            else current
-        )
+        if SetupComponent.STATUS_LINE in parts:
+            return status_line.with_status_line_installed(current, target.environ)
+        return current
 
     if SetupComponent.STATUS_LINE in parts:
         paths.make_folder(home.disk, paths.usage_data_folder(target.environ))

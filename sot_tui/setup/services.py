@@ -251,11 +251,9 @@ def format_stop_command(service_file: ServiceFile) -> str:
 
 def format_unload_command(service_file: ServiceFile) -> str:
     """Return the shell command that unloads the service after its file was removed."""
-    return (
-        format_stop_command(service_file)
-        if service_file.manager is ServiceManager.LAUNCHD
-        else "systemctl --user daemon-reload"
-    )
+    if service_file.manager is ServiceManager.LAUNCHD:
+        return format_stop_command(service_file)
+    return "systemctl --user daemon-reload"
 
 
 def find_missing_keep_alive_settings(disk: Disk, service_file: ServiceFile, text: str) -> tuple[str, ...]:
@@ -317,11 +315,9 @@ def read_service_notification_state(disk: Disk, service_file: ServiceFile, text:
     path = variables.get(_secret_file_variable_name(_TOPIC), "")
     if path:
         # A path that starts with a systemd specifier, such as %h, is not resolved here.
-        return (
-            ServiceNotificationState.HAS
-            if not path.startswith("/") or _is_nonempty_file(disk, path)
-            else ServiceNotificationState.UNREADABLE
-        )
+        if not path.startswith("/") or _is_nonempty_file(disk, path):
+            return ServiceNotificationState.HAS
+        return ServiceNotificationState.UNREADABLE
     if _is_nonempty_file(disk, paths.ntfy_url_file_path({"HOME": paths.home_folder(os.environ), **variables})):
         return ServiceNotificationState.HAS
     return ServiceNotificationState.PERHAPS if has_env_file else ServiceNotificationState.NONE

@@ -330,11 +330,9 @@ def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport 
 
 def format_advice_if_engine_suspended(pid: int) -> str | None:
     """Return advice for the user if the engine's process is suspended and cannot respond, otherwise None."""
-    return (
-        f"its process {pid} is stopped; resume it with: kill -CONT {pid}"
-        if processes.is_stopped_by_signal(pid)
-        else None
-    )
+    if processes.is_stopped_by_signal(pid):
+        return f"its process {pid} is stopped; resume it with: kill -CONT {pid}"
+    return None
 
 
 class _SocketTransport:

@@ -132,11 +132,9 @@ def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> Daem
     The pid in the lock file is checked with the kernel, because another process may have reused it.
     """
     recorded = read_last_lock_holder(home, environ)
-    return (
-        recorded
-        if recorded.pid and is_daemon_lock_held_by_process(home, environ, int(recorded.pid))
-        else DaemonLockHolder("")
-    )
+    if recorded.pid and is_daemon_lock_held_by_process(home, environ, int(recorded.pid)):
+        return recorded
+    return DaemonLockHolder("")
 
 
 def is_daemon_lock_held_by_process(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:

@@ -73,11 +73,9 @@ def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str 
     """
     configured = explicit or environ.get("SOT_SPAWN_ENDPOINT", "")
     if configured:
-        return (
-            EndpointLookupResult(configured)
-            if parse_endpoint(configured)
-            else EndpointLookupResult("", (_format_unsupported_endpoint_warning(configured),))
-        )
+        if parse_endpoint(configured):
+            return EndpointLookupResult(configured)
+        return EndpointLookupResult("", (_format_unsupported_endpoint_warning(configured),))
     path = local_socket_path(home, environ)
     # A row's $SOT_SOCKET is trusted as is. A path derived from the label counts only if a daemon listens there.
     return EndpointLookupResult(

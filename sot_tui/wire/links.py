@@ -152,11 +152,9 @@ def find_expected_hub_links(hosts: MachineTopology | NoRouteToMachine | None, ho
     """
     address = find_hub_link_endpoint(hosts, host)
     others = find_unlinked_machines(hosts, host, ())
-    return (
-        ExpectedHubLinks(address.target if address is not None else "", others)
-        if address is not None or others
-        else None
-    )
+    if address is not None or others:
+        return ExpectedHubLinks(address.target if address is not None else "", others)
+    return None
 
 
 # Link status

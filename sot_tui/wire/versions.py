@@ -26,10 +26,8 @@ def is_engine_older_than_client(engine: daemon_lock.DaemonLockHolder) -> bool:
         return False
     if not engine.version:
         return True
-    theirs, ours = (
-        _version_sort_key(engine.version, engine.built),
-        _version_sort_key(about.get_package_version(), about.read_commit_time()),
-    )
+    theirs = _version_sort_key(engine.version, engine.built)
+    ours = _version_sort_key(about.get_package_version(), about.read_commit_time())
     return bool(theirs and ours) and theirs < ours
 
 

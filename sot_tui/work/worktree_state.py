@@ -85,11 +85,9 @@ def find_interrupted_operation(repo: Repository, path: str) -> str:
         return ""
     journal = worktree_journal.WorktreeJournal(repo, name)
     entry = journal.read_entry() if os.path.realpath(journal.folder) == os.path.realpath(path) else None
-    return (
-        entry.operation
-        if entry and not journal.is_worktree_complete() and not journal.describe_work_at_risk(entry)
-        else ""
-    )
+    if entry and not journal.is_worktree_complete() and not journal.describe_work_at_risk(entry):
+        return entry.operation
+    return ""
 
 
 def _add_uncommitted_counts_to_state(repo: Repository, state: WorktreeState) -> WorktreeState:

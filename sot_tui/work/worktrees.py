@@ -135,11 +135,9 @@ def branch_name_for_worktree(shortname: str) -> str:
 def get_standard_worktree_name(main: str, tree: Worktree) -> str:
     """Return `<name>` for a worktree at `<repo>-wt-<name>` on the branch `wt/<name>` (NAM-08), otherwise ""."""
     name = tree.branch.removeprefix(BRANCH_PREFIX) if tree.branch.startswith(BRANCH_PREFIX) else ""
-    return (
-        name
-        if is_valid_worktree_name(name) and os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path)
-        else ""
-    )
+    if is_valid_worktree_name(name) and os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path):
+        return name
+    return ""
 
 
 def worktree_name_from_path(path: str, main: str) -> str:

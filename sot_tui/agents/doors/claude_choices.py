@@ -166,8 +166,6 @@ def _describe_permission_change(change: object) -> str:
 
 
 def _describe_permission_rule(rule: object) -> str:
-    tool, content = (
-        string_or_empty(get_nested_value(rule, "toolName")),
-        string_or_empty(get_nested_value(rule, "ruleContent")),
-    )
+    tool = string_or_empty(get_nested_value(rule, "toolName"))
+    content = string_or_empty(get_nested_value(rule, "ruleContent"))
     return f"{tool}({content})" if content else f"any use of {tool}"

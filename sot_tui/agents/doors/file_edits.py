@@ -102,11 +102,9 @@ def _get_required_string_field(fields: object, key: str) -> str:
 
 
 def _apply_edit_to_text(edit: object, text: str) -> str:
-    old, new, replaces_all = (
-        _get_required_string_field(edit, "old_string"),
-        _get_required_string_field(edit, "new_string"),
-        get_nested_value(edit, "replace_all") is True,
-    )
+    old = _get_required_string_field(edit, "old_string")
+    new = _get_required_string_field(edit, "new_string")
+    replaces_all = get_nested_value(edit, "replace_all") is True
     if not old and not text.strip():
         return new
     if not old or old not in text:

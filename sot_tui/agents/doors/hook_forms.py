@@ -73,11 +73,9 @@ def form_from_hook_request(
 def get_edited_file_path(agent: str, event: Mapping[str, Any]) -> str:
     """Return the file that a request would change, or "" if it is not an edit that can be previewed."""
     is_edit = agent == claude.TABLE.key and string_or_empty(event.get("tool_name")) in EDIT_TOOLS
-    return (
-        file_edits.path_from_tool_input(event["tool_input"])
-        if is_edit and isinstance(event.get("tool_input"), dict)
-        else ""
-    )
+    if is_edit and isinstance(event.get("tool_input"), dict):
+        return file_edits.path_from_tool_input(event["tool_input"])
+    return ""
 
 
 def reply_allows_tool(reply: ReplyToAgentRequest) -> bool:

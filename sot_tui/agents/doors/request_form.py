@@ -131,20 +131,16 @@ def build_question_form(
     If `refusal` is None, the agent is told that the remaining questions were declined.
     """
     current = all_questions[len(answers)]
-    offered, question = (
-        list_or_empty(get_nested_value(current, "options")),
-        string_or_empty(get_nested_value(current, "question")),
-    )
+    offered = list_or_empty(get_nested_value(current, "options"))
+    question = string_or_empty(get_nested_value(current, "question"))
     labels = [string_or_empty(get_nested_value(option, "label")) for option in offered]
     position = f" ({len(answers) + 1} of {len(all_questions)})" if len(all_questions) > 1 else ""
 
     def answer_current_question(chosen: Sequence[int], free_text: str) -> RequestForm | ReplyToAgentRequest:
         so_far = [*answers, [labels[number] for number in chosen] or [free_text]]
-        return (
-            finish(so_far)
-            if len(so_far) == len(all_questions)
-            else build_question_form(all_questions, finish, so_far, refusal)
-        )
+        if len(so_far) == len(all_questions):
+            return finish(so_far)
+        return build_question_form(all_questions, finish, so_far, refusal)
 
     previews = format_name_value_lines(
         {string_or_empty(get_nested_value(option, "label")): get_nested_value(option, "preview") for option in offered}

@@ -98,10 +98,8 @@ def _build_deny_only_request_form(
 
 
 def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[object]) -> RequestForm:
-    command, folder = (
-        wording.strip_shell_wrapper(string_or_empty(fields.get("command"))),
-        string_or_empty(fields.get("cwd")),
-    )
+    command = wording.strip_shell_wrapper(string_or_empty(fields.get("command")))
+    folder = string_or_empty(fields.get("cwd"))
     options = [
         _codex_decision_to_dialog_option(decision)
         for decision in decisions or ["accept"]
@@ -186,11 +184,9 @@ def get_created_or_overwritten_path(change: object) -> str:
 
 def _format_change_as_diff(change: object) -> Iterator[str]:
     """Yield one change as diff lines. Codex sends hunks for an update, but full text for an add or delete."""
-    path, text, replaces = (
-        string_or_empty(get_nested_value(change, "path")),
-        string_or_empty(get_nested_value(change, "diff")),
-        get_nested_value(change, "replaces"),
-    )
+    path = string_or_empty(get_nested_value(change, "path"))
+    text = string_or_empty(get_nested_value(change, "diff"))
+    replaces = get_nested_value(change, "replaces")
     kind, target = get_nested_value(change, "kind", "type"), get_created_or_overwritten_path(change)
     if kind == "add":
         yield from file_edits.build_unified_diff(
@@ -221,15 +217,11 @@ def _build_extra_permissions_form(fields: Mapping[str, Any]) -> RequestForm:
 
 def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
     """Build the form for an MCP server's input request, or for approving one of its tools."""
-    decline, cancel = (
-        _CodexDialogOption(NO, DENY, {"action": "decline"}),
-        _CodexDialogOption("Cancel", DENY, {"action": "cancel"}),
-    )
+    decline = _CodexDialogOption(NO, DENY, {"action": "decline"})
+    cancel = _CodexDialogOption("Cancel", DENY, {"action": "cancel"})
     meta, shown = fields.get("_meta"), {"message": None, **fields, "requestedSchema": None}
-    approval_kind, inputs = (
-        get_nested_value(meta, "codex_approval_kind"),
-        get_nested_value(fields, "requestedSchema", "properties"),
-    )
+    approval_kind = get_nested_value(meta, "codex_approval_kind")
+    inputs = get_nested_value(fields, "requestedSchema", "properties")
     if inputs != {} or "mode" in fields or approval_kind not in (None, "mcp_tool_call"):
         title = string_or_empty(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
         names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None

@@ -146,11 +146,9 @@ def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]
             summary = summary.with_tool_call(
                 get_nested_text(block, "id"), get_nested_text(block, "name"), get_nested_value(block, "input"), now
             )
-    return (
-        summary.with_turn_finished(now)
-        if message and get_nested_value(record, "message", "stop_reason") == "end_turn"
-        else summary
-    )
+    if message and get_nested_value(record, "message", "stop_reason") == "end_turn":
+        return summary.with_turn_finished(now)
+    return summary
 
 
 FORMAT = TranscriptSummaryRules(

@@ -43,10 +43,8 @@ def read_sessions(
         pid = next((pid for pid in locks if pid and _is_copilot_process(procs, pid)), 0)
         if pid and name.isprintable():
             workspace = files.read_and_parse(f"{session_dir}/workspace.yaml", _parse_workspace_yaml)
-            title, log = (
-                wording.to_one_line(get_nested_text(workspace, "name"), wording.TITLE_CHARS),
-                f"{session_dir}/events.jsonl",
-            )
+            title = wording.to_one_line(get_nested_text(workspace, "name"), wording.TITLE_CHARS)
+            log = f"{session_dir}/events.jsonl"
             session = Session(
                 copilot.TABLE.key,
                 name,

@@ -73,10 +73,8 @@ def read_interactive_agent_process(
     A process is ignored if it is not interactive, if its `$HOME` differs from the caller's, or if it is a child that
     the agent started to relaunch itself.
     """
-    argv, variables = (
-        processes.read_arguments_or_process_name(pid),
-        processes.read_selected_env_vars(pid, _VARIABLES) or {},
-    )
+    argv = processes.read_arguments_or_process_name(pid)
+    variables = processes.read_selected_env_vars(pid, _VARIABLES) or {}
     parent = next(processes.iter_ancestors(pid), 0)
     if variables.get("HOME") != paths.home_folder(environ) or not processes.find_terminal_of_stdin(pid):
         return None

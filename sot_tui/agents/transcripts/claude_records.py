@@ -97,10 +97,8 @@ def has_requested_tool_call_finished(files: CachedFileReader, event: Mapping[str
 
     A call that finished before the time `since` does not count.
     """
-    transcript, agent = (
-        get_nested_text(event, "transcript_path").removesuffix(".jsonl"),
-        get_nested_text(event, "agent_id"),
-    )
+    transcript = get_nested_text(event, "transcript_path").removesuffix(".jsonl")
+    agent = get_nested_text(event, "agent_id")
     if not transcript or not agent or "/" in agent:
         return False
     calls = files.read_and_parse(f"{transcript}/subagents/agent-{agent}.jsonl", _parse_tool_calls, end=True)

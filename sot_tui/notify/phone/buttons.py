@@ -156,11 +156,9 @@ def _build_question_push(
     )
     has_more = request.several or len(labels) < len(request.options)
     body = "\n".join([full_text, *([_MORE_AT_DESK] * has_more if labels else [_AT_DESK])])
-    return (
-        PushContent(body, labels)
-        if envelope.can_send_body_untruncated(body, labels.values())
-        else _build_truncated_push(_TOO_LONG, full_text, {}, envelope)
-    )
+    if envelope.can_send_body_untruncated(body, labels.values()):
+        return PushContent(body, labels)
+    return _build_truncated_push(_TOO_LONG, full_text, {}, envelope)
 
 
 def _find_allow_and_deny_options(

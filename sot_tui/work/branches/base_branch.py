@@ -152,10 +152,8 @@ class BaseBranchFinder:
         self.consulted_refs |= {refs.HEADS + parent.name, *parent.remotes}
         if not head or not self._is_short_lived_branch(parent):
             return unchanged
-        tip, origin = (
-            parent.commit or parent.remotes[parent.local_or_remote_ref],
-            self._read_branch_worktree_origin(parent),
-        )
+        tip = parent.commit or parent.remotes[parent.local_or_remote_ref]
+        origin = self._read_branch_worktree_origin(parent)
         base = self._find_base_recursively(parent.name if parent.commit else "", tip, origin, above)
         if base.name in {"", parent.name}:
             return unchanged
@@ -228,10 +226,8 @@ class BaseBranchFinder:
         The one that contains more of `head`'s commits is chosen, and the default branch wins a tie. Returns "" if
         neither can be the base.
         """
-        default, current = (
-            refs.find_default_branch(self._reader),
-            refs.read_checked_out_branch(self._reader, self._common),
-        )
+        default = refs.find_default_branch(self._reader)
+        current = refs.read_checked_out_branch(self._reader, self._common)
         if branch and branch == default:
             return ""
         names = [name for name in dict.fromkeys((default, current)) if name and name != branch]

@@ -211,10 +211,8 @@ class PullRequestTracker:
         asked: Collection[int],
     ) -> tuple[PullRequest, ...]:
         """Add GitHub's reply to the cache. Return the reply's pull requests, except those from other people's forks."""
-        now, fetched = (
-            self._clock.now(),
-            [pull for pull in reply.pulls if pull.head_owner.lower() in {"", "?", *owners}],
-        )
+        now = self._clock.now()
+        fetched = [pull for pull in reply.pulls if pull.head_owner.lower() in {"", "?", *owners}]
         with suppress(OSError), self.cache.edit_under_lock() as contents:
             cached = _get_cache_entry_for_repository(
                 contents.repositories.get(git_dir, CachedRepositoryPullRequests()), address

@@ -18,11 +18,9 @@ if TYPE_CHECKING:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    kind, message, now = (
-        get_nested_text(record, "type"),
-        "\n".join(events.extract_message_texts(record.get("content"))),
-        parse_record_timestamp(record),
-    )
+    kind = get_nested_text(record, "type")
+    message = "\n".join(events.extract_message_texts(record.get("content")))
+    now = parse_record_timestamp(record)
     if kind == "user" and message and not message.startswith(("<session_context>", "/")):
         return summary.with_turn_started(now).with_first_prompt(message)
     if kind == "gemini":

@@ -29,11 +29,9 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "toolResult":
             return summary.with_tool_result(get_nested_text(message, "toolCallId"), now)
         case _:
-            return (
-                summary.with_conversation_name(get_nested_text(record, "name"))
-                if record.get("type") == "session_info"
-                else summary
-            )
+            if record.get("type") == "session_info":
+                return summary.with_conversation_name(get_nested_text(record, "name"))
+            return summary
 
 
 def _apply_assistant_message(summary: ConversationSummary, message: object, now: float) -> ConversationSummary:
