@@ -6,51 +6,49 @@ banner above the last good list, never as an empty list. Other screens are impor
 
 from __future__ import annotations
 
-from functools import cached_property, partialmethod
+from functools import cached_property
 from typing import TYPE_CHECKING
 
-from textual import on, work
+from textual import on
 from textual.containers import Vertical
-from textual.content import Content
 from textual.events import Click, DescendantFocus, Key, TextSelected
 
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action
-from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.checks.summary import format_summary_banner
-from sot_tui.screens.list import replying, wording
+from sot_tui.screens.list import wording
 from sot_tui.screens.list.agent_actions import AgentActions
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.answering import QuestionAnswerer
 from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.key_router import KeyRouter
+from sot_tui.screens.list.list_actions import ListActions
 from sot_tui.screens.list.main_layout import AgentListScreenLayout
 from sot_tui.screens.list.pane_actions import PaneActions
+from sot_tui.screens.list.replying import ReplyActions
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocusController
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_draft
 from sot_tui.screens.requests.questions import SUBMIT_KEY
-from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.terminal.pane import AgentPane
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList
-from sot_tui.screens.widgets.status_lines import GAP, KeyHintLine, StatusMessageLine, StuckLockBanner, format_key_hint
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
+    from textual.content import Content
     from textual.widget import AwaitMount
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.list.opening import OpeningActions
     from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
 
@@ -82,8 +80,10 @@ class AgentListScreen(BaseScreen[None]):
         self.agents = AgentActions(
             self, self.selection, self.terminal, self._availability, self.terminal_size, connections
         )
+        self._listing = ListActions(self, self.selection, self._seen, self._availability, self.go_to)
+        self._replying = ReplyActions(self, self.selection, self.terminal, self.answerer, self.prompt_bar)
         window_state.on_answered = self.answerer.select_next_waiting_agent
-        window_state.on_open_prompt = self._open_prompt_draft
+        window_state.on_open_prompt = self._replying.open_prompt_draft
 
     def compose(self) -> ComposeResult:
         with Vertical(id="banners"):
@@ -200,17 +200,10 @@ class AgentListScreen(BaseScreen[None]):
         return self.answerer.build_answer_key_hints()
 
     def update_key_hint_line(self) -> None:
-        """Update the key hints. While the user types into an agent's terminal, show only the keys that leave it."""
         if not self.pane.view.is_typing or not self.is_open:
             super().update_key_hint_line()
             return
-        keys = " or ".join(map(reserved_keys.format_key, self.window_state.keys.leave_terminal_keys)) or "click here:"
-        back = format_key_hint(keys, f"back to the {'grid' if self.terminal.origin.wall else 'list'}")
-        rest = Content.styled(f"every other key goes to the {classify_terminal_program(self.pane.view.row)}", "$faint")
-        fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
-        self.get_cached_child("keys", KeyHintLine).show_hints(
-            (), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits]
-        )
+        self.get_cached_child("keys", KeyHintLine).show_hints((), self.terminal.build_leave_hints())
 
     def shows_agent_states(self) -> bool:
         return True
@@ -357,24 +350,7 @@ class AgentListScreen(BaseScreen[None]):
         if not self._availability.list_planned_targets(name):
             await super().action_act(name, key)
         elif self.check_action_allowed(name):
-            self._act_on_planned_tasks(name)
-
-    def _act_on_planned_tasks(self, name: str) -> None:
-        from sot_tui.screens.planned import task_actions
-
-        lines = self._availability.list_planned_targets(name)
-        self.selection.lines.allow_immediate_reordering()
-        self.run_worker(task_actions.run_action(self, name, lines), group=OPENING, exit_on_error=False)
-
-    action_move_up = partialmethod(_act_on_planned_tasks, "move_up")
-    action_move_down = partialmethod(_act_on_planned_tasks, "move_down")
-
-    def action_next_waiting(self) -> None:
-        self.go_to(self.selection.step_to_next_waiting_agent(shown_only=True))
-
-    def action_filter(self) -> None:
-        self.selection.filter.open()
-        self.refresh_on_clock_tick()
+            self._listing.act_on_planned_tasks(name)
 
     def action_back(self) -> None:
         if self.pane.is_scrolled_away_from_end:
@@ -383,23 +359,6 @@ class AgentListScreen(BaseScreen[None]):
             self.terminal.leave_terminal()
         else:
             self.selection.clear_filter_or_marks()
-
-    def action_mark(self) -> None:
-        self.selection.toggle_mark()
-
-    def action_mark_seen(self) -> None:
-        self._seen.mark_seen(self.selection.get_selected_entry_or_raise())
-
-    def action_undo(self) -> None:
-        identity = self._seen.undo_last_mark_seen()
-        self.selection.lines.allow_immediate_reordering()
-        self.go_to(identity)
-        self.window_state.show_success(f"Marked {self.selection.get_selected_entry_or_raise().caption} as not seen")
-
-    # -- actions: commands to agents ---------------------------------------------------------------------------------
-
-    def action_answer(self, key: str) -> None:
-        self.answerer.handle_answer_key(key)
 
     async def key_enter(self, event: Key) -> None:
         """On Enter, submit the ticked options of a multiple-choice question.
@@ -410,24 +369,6 @@ class AgentListScreen(BaseScreen[None]):
             event.stop()
             await self.action_act("answer", SUBMIT_KEY)
 
-    async def action_reply(self) -> None:
-        takes_words = bool(self.answerer.free_text_key_hint_label)
-        if lines := replying.list_agents_to_prompt(self.selection, accepts_free_text=takes_words):
-            self.selection.stop_auto_selecting_top_entry()
-            self.prompt_bar.forward_action_to_prompt_box("back")
-            self.terminal.focus_list()
-            await self.prompt_bar.open(get_prompt_draft(self.window_state, lines))
-        elif takes_words and not self.selection.marked_entries:
-            self.answerer.open_free_text_answer()
-        else:
-            self.app.push_screen(replying.make_message_dialog(self.window_state, self.selection))
-
-    @work(group=OPENING, exit_on_error=False)
-    async def _open_prompt_draft(self, draft: Draft) -> None:
-        line = find_recipient_entry(self.window_state, draft.recipients[0])
-        self.go_to(line.identity if line else "")
-        await self.prompt_bar.open(draft)
-
     # -- actions: other screens --------------------------------------------------------------------------------------
 
     @cached_property
@@ -437,10 +378,8 @@ class AgentListScreen(BaseScreen[None]):
         return OpeningActions(self, self.selection, self._seen, self.terminal_size, self.go_to)
 
     def get_action_owner(self, name: str) -> object:
-        return (
-            next((owner for owner in (self, self.views, self.agents) if hasattr(owner, f"action_{name}")), None)
-            or self.opening
-        )
+        owners = (self, self._listing, self._replying, self.views, self.agents)
+        return next((owner for owner in owners if hasattr(owner, f"action_{name}")), None) or self.opening
 
     def action_compose(self) -> AwaitMount:
         return self.selection.selected_agent_machine_state.open("new_message")

@@ -1,4 +1,4 @@
-"""Decides what the reply key (`r`) opens for the marked or selected agents: a prompt, an answer or a message."""
+"""The list's actions that reply to agents. The reply key (`r`) opens a prompt, an answer or a message."""
 
 from __future__ import annotations
 
@@ -6,12 +6,53 @@ from typing import TYPE_CHECKING
 
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.screens.action_group import ActionGroup, in_worker
+from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_draft
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.list.answering import QuestionAnswerer
     from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.messages.compose import ComposeScreen
+    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
     from sot_tui.screens.window_state import WindowState
+
+
+class ReplyActions(ActionGroup):
+    def __init__(
+        self,
+        screen: BaseScreen[None],
+        selection: AgentSelection,
+        terminal: TerminalFocusController,
+        answerer: QuestionAnswerer,
+        prompt_bar: PromptBoxWithQueueSummary,
+    ) -> None:
+        super().__init__(screen)
+        self._selection, self._terminal, self._answerer, self._prompt_bar = selection, terminal, answerer, prompt_bar
+
+    def action_answer(self, key: str) -> None:
+        self._answerer.handle_answer_key(key)
+
+    async def action_reply(self) -> None:
+        takes_words = bool(self._answerer.free_text_key_hint_label)
+        if lines := list_agents_to_prompt(self._selection, accepts_free_text=takes_words):
+            self._selection.stop_auto_selecting_top_entry()
+            self._prompt_bar.forward_action_to_prompt_box("back")
+            self._terminal.focus_list()
+            await self._prompt_bar.open(get_prompt_draft(self.window_state, lines))
+        elif takes_words and not self._selection.marked_entries:
+            self._answerer.open_free_text_answer()
+        else:
+            self._screen.app.push_screen(_make_message_dialog(self.window_state, self._selection))
+
+    @in_worker(OPENING)
+    async def open_prompt_draft(self, draft: Draft) -> None:
+        line = find_recipient_entry(self.window_state, draft.recipients[0])
+        self._terminal.close_screens_and_select_entry(line.identity if line else "")
+        await self._prompt_bar.open(draft)
 
 
 def list_agents_to_prompt(selection: AgentSelection, *, accepts_free_text: bool) -> list[AgentListEntry]:
@@ -31,7 +72,7 @@ def list_agents_to_prompt(selection: AgentSelection, *, accepts_free_text: bool)
     return [line] if line.agent.accepts_prompts else []
 
 
-def make_message_dialog(window_state: WindowState, selection: AgentSelection) -> ComposeScreen:
+def _make_message_dialog(window_state: WindowState, selection: AgentSelection) -> ComposeScreen:
     """Return the dialog for writing a message to the marked agents, or else to the selected one.
 
     Used for agents that cannot be sent a prompt, and for a question that a message can answer.

@@ -6,12 +6,17 @@ import os
 from time import monotonic
 from typing import TYPE_CHECKING
 
+from textual.content import Content
+
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.requests import guards
+from sot_tui.screens.terminal import reserved_keys
+from sot_tui.screens.widgets.status_lines import GAP, format_key_hint
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -58,6 +63,14 @@ class TerminalFocusController:
     def is_typing_into_agent(self) -> bool:
         """Whether keys go to an agent."""
         return self._pane.view.is_typing and self._screen.is_active
+
+    def build_leave_hints(self) -> list[tuple[Content, str]]:
+        """Return the key line for typing into a terminal, where only the keys that leave it are the dashboard's."""
+        keys = " or ".join(map(reserved_keys.format_key, self._window_state.keys.leave_terminal_keys)) or "click here:"
+        back = format_key_hint(keys, f"back to the {'grid' if self.origin.wall else 'list'}")
+        rest = Content.styled(f"every other key goes to the {classify_terminal_program(self._pane.view.row)}", "$faint")
+        fits = back.cell_length + rest.cell_length + 4 <= self._screen.app.size.width
+        return [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits]
 
     def ignore_keys_until_typing_stops(self) -> None:
         """Ignore keys until the user pauses typing.

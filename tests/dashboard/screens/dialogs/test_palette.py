@@ -26,9 +26,11 @@ from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.dialogs.theme import ThemePicker
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.list.agent_actions import AgentActions
+from sot_tui.screens.list.list_actions import ListActions
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.list.opening import OpeningActions
 from sot_tui.screens.list.pane_actions import PaneActions
+from sot_tui.screens.list.replying import ReplyActions
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
@@ -176,7 +178,7 @@ async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_let
     "action", [action for action in TABLE if action.where in SCREENS], ids=lambda a: f"{a.where.name}-{a.name}"
 )
 def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: actions.UserAction) -> None:
-    in_list = (OpeningActions, AgentActions, PaneActions)
+    in_list = (OpeningActions, AgentActions, PaneActions, ListActions, ReplyActions)
     groups = {
         KeyContext.AGENTS: in_list,
         KeyContext.TERMINAL: in_list,

@@ -1,0 +1,58 @@
+"""The actions on the list itself: filtering it, going through it, marking its entries and ordering planned tasks."""
+
+from __future__ import annotations
+
+from functools import partialmethod
+from typing import TYPE_CHECKING
+
+from sot_tui.screens.action_group import ActionGroup
+from sot_tui.screens.base_screen import OPENING, BaseScreen
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.list.availability import ActionAvailability
+    from sot_tui.screens.list.seen import SeenWorkTracker
+    from sot_tui.screens.list.selection import AgentSelection
+
+
+class ListActions(ActionGroup):
+    def __init__(
+        self,
+        screen: BaseScreen[None],
+        selection: AgentSelection,
+        seen: SeenWorkTracker,
+        availability: ActionAvailability,
+        go_to: Callable[[str], None],
+    ) -> None:
+        super().__init__(screen)
+        self._selection, self._seen, self._availability, self._go_to = selection, seen, availability, go_to
+
+    def action_next_waiting(self) -> None:
+        self._go_to(self._selection.step_to_next_waiting_agent(shown_only=True))
+
+    def action_filter(self) -> None:
+        self._selection.filter.open()
+        self._screen.refresh_on_clock_tick()
+
+    def action_mark(self) -> None:
+        self._selection.toggle_mark()
+
+    def action_mark_seen(self) -> None:
+        self._seen.mark_seen(self._selection.get_selected_entry_or_raise())
+
+    def action_undo(self) -> None:
+        identity = self._seen.undo_last_mark_seen()
+        self._selection.lines.allow_immediate_reordering()
+        self._go_to(identity)
+        self.window_state.show_success(f"Marked {self._selection.get_selected_entry_or_raise().caption} as not seen")
+
+    def act_on_planned_tasks(self, name: str) -> None:
+        from sot_tui.screens.planned import task_actions  # noqa: PLC0415  (not in the first frame)
+
+        lines = self._availability.list_planned_targets(name)
+        self._selection.lines.allow_immediate_reordering()
+        self._screen.run_worker(task_actions.run_action(self._screen, name, lines), group=OPENING, exit_on_error=False)
+
+    action_move_up = partialmethod(act_on_planned_tasks, "move_up")
+    action_move_down = partialmethod(act_on_planned_tasks, "move_down")
