@@ -26,12 +26,34 @@ class CheckState(Enum):
     NOT_RUN = "not_run"
 
 
+class Hunk(NamedTuple):
+    """Adjacent changed lines, as slices of the old and the new file."""
+
+    path: str
+    old_start: int
+    old_end: int
+    start: int
+    end: int
+
+
+class BaseTestResult(NamedTuple):
+    """What the base's tests, with the base's settings, say about the new code."""
+
+    failure: str = ""
+    """One line of their output; empty if they pass."""
+    names: tuple[str, ...] = ()
+    """The first few that fail, of `total`. Unknown runners give none."""
+    total: int = 0
+
+
 class PassEvidence(NamedTuple):
     """What is known about a pass beyond its exit code. All text is untrusted."""
 
     first_failure: str = ""
     """What failed at the first run, if it passed only at the second."""
     warning: str = ""
+    base_tests: BaseTestResult | None = None
+    """None unless the work changed tests, and the base's tests could tell what that hides."""
 
 
 class TurnEnd(NamedTuple):
@@ -113,8 +135,13 @@ class WorkCheck(NamedTuple):
         return self.state is CheckState.PASSED and not self.held
 
     @property
+    def has_doubtful_tests(self) -> bool:
+        base = self.evidence.base_tests
+        return bool(self.changed_tests) and (base is None or bool(base.failure))
+
+    @property
     def needs_a_look(self) -> bool:
-        is_in_doubt = any((self.changed_tests, self.evidence.first_failure, self.held, *self.doubts))
+        is_in_doubt = any((self.has_doubtful_tests, self.evidence.first_failure, self.held, *self.doubts))
         return self.is_final and (is_in_doubt or self.state not in {CheckState.PASSED, CheckState.NO_CHANGES})
 
     @property

@@ -92,7 +92,7 @@ def _describe_doubts(context: CommandContext, preview: MergePreview) -> str:
             doubts.append("Its last check failed")
         elif check and check.held:
             doubts.append(f"It {check.held}")
-        elif check and check.changed_tests:
+        elif check and check.has_doubtful_tests:
             doubts.append("It passed with changed tests")
         if count := review and review.open_findings:
             doubts.append(f"Its review has {count} open finding{'s' * (count > 1)}")

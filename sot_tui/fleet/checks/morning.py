@@ -146,7 +146,7 @@ def format_counts(results: Sequence[TaskResult]) -> list[str]:
     """Return phrases such as `14 passed` and `1 asks`."""
     counts, phrases = Counter(result.outcome for result in results), []
     passes = (result.agent.check for result in results if result.agent and result.outcome is TaskOutcome.PASSED)
-    flagged = sum(bool(check and check.changed_tests) for check in passes)
+    flagged = sum(bool(check and check.has_doubtful_tests) for check in passes)
     for outcome in filter(counts.get, TaskOutcome):
         word = "ask" if outcome is TaskOutcome.ASKS and counts[outcome] > 1 else outcome.value
         note = f" ({flagged} changed tests)" if flagged and outcome is TaskOutcome.PASSED else ""

@@ -32,10 +32,12 @@ def _list_notes(check: WorkCheck) -> list[tuple[str, str]]:
     evidence, notes = check.evidence, []
     if strays := ", ".join(check.doubts.main_checkout_changes):
         notes.append(("main checkout changed", f"Changed in the main checkout while it worked: {strays}"))
-    if check.changed_tests and not check.doubts.lost_tests:
-        notes.append(("tests changed", f"Changed {', '.join(check.changed_tests)}"))
+    if check.has_doubtful_tests:
+        notes.append(_describe_changed_tests(check))
     if evidence.first_failure:
         notes.append(("second run", f"Its first run failed: {evidence.first_failure}"))
+    if check.changed_tests and not check.has_doubtful_tests:
+        notes.append(_describe_changed_tests(check))
     return notes
 
 
@@ -45,6 +47,16 @@ def _explain_hold(check: WorkCheck) -> str:
     end, lost = check.turn_end, ", ".join(check.doubts.lost_tests)
     causes = (end.hanging_command and f"Still running: {end.hanging_command}", lost and f"Tests lost in {lost}")
     return " · ".join(filter(None, (end.answer_end, *causes) if end.asks else (*causes, end.answer_end)))
+
+
+def _describe_changed_tests(check: WorkCheck) -> tuple[str, str]:
+    base, files = check.evidence.base_tests, f"Changed {', '.join(check.changed_tests)}"
+    if base is None:
+        return "tests changed", files
+    if not base.failure:
+        return "tests changed", f"{files}; the base's tests still pass"
+    count = f"{base.total} test{'s' * (base.total > 1)}" if base.total else "tests"
+    return f"{count} changed", f"The base's tests now fail: {', '.join(base.names) or base.failure}. {files}"
 
 
 def explain_check(check: WorkCheck) -> str:
@@ -58,6 +70,7 @@ def describe_check_in_full(check: WorkCheck) -> str:
 
 
 def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
+    base = check.evidence.base_tests if check else None
     return check and {
         "state": check.state.value,
         "summary": check.summary or None,
@@ -67,6 +80,7 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "held": check.held or None,
         "lost_tests": list(check.doubts.lost_tests),
         "main_checkout_changes": list(check.doubts.main_checkout_changes),
+        "base_tests": base and {"failure": base.failure or None, "failed": list(base.names), "count": base.total},
         "first_failure": check.evidence.first_failure or None,
         "warning": check.evidence.warning or None,
         "conflicts": None if check.conflicts is None else list(check.conflicts),

@@ -1,16 +1,26 @@
-"""Finds the tests, and the check's own files, that were changed on the way to a pass. It goes by file names."""
+"""Finds the tests, and the check's own files, that were changed on the way to a pass, and runs those of the base.
+
+It knows tests by their file names.
+"""
 
 from __future__ import annotations
 
 import os
 import re
 
+from sot_tui.base.git.check import BaseTestResult
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git
-from sot_tui.work.merge.inspection import ABSENT_MODE, list_changed_paths
+from sot_tui.work import git, tree_edits
+from sot_tui.work.checks import hunks, output
+from sot_tui.work.merge.inspection import ABSENT_MODE, SUBMODULE_MODE, list_changed_paths
+from sot_tui.work.merge.workbench import Workbench
+from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from sot_tui.work.checks.values import CheckDetails
+    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merge.inspection import ChangedPath
+    from sot_tui.work.merge.plan import MergePlan
 
 MAX_NAMES = 20
 _TEST = re.compile(
@@ -18,15 +28,20 @@ _TEST = re.compile(
     r"|(?:^|/)(?:test[_-][^/]*|tests?\.\w+)$|(?:[._-](?:test|spec)s?|[a-z]Tests?)\.\w+$"
 )
 _RUNNER_SETTINGS = re.compile(
-    r"conftest\.py|(?:pytest|tox|mypy)\.ini|noxfile\.py|\.coveragerc|\.?ruff\.toml|\.flake8|\.rspec|phpunit\.xml.*"
+    r"(?:conftest|sitecustomize)\.py|\.?(?:pytest|tox|mypy)\.(?:ini|toml)|\.?nextest\.toml|junit-platform\.properties"
+    r"|(?:jest|vitest)\.(?:setup|workspace)\..*|setupTests\..*|bunfig\.toml|\.pre-commit-config\.yaml|ava\.config\..*"
+    r"|noxfile\.py|\.coveragerc|\.?ruff\.toml|\.flake8|\.rspec|phpunit\.xml.*"
     r"|(?:jest|vitest|playwright|eslint|karma)\.conf.*|\.(?:mocharc|eslintrc|eslintignore|golangci).*"
 )
-_MANIFESTS = frozenset({"package.json", "pyproject.toml", "setup.cfg", "Cargo.toml", "tsconfig.json"})
+_MANIFESTS = frozenset({"package.json", "pyproject.toml", "setup.cfg", "Cargo.toml", "tsconfig.json", "pom.xml"})
 """They hold the check's settings among much else."""
 _RECIPES = {"make": "Makefile", "just": "justfile", "rake": "Rakefile"}
 _SCRIPT = re.compile(r"""(?:^|[;&|(\n]|\b(?:(?:ba|z)?sh|python[\d.]*|node|ruby|perl|run) )\s*['"]?([\w./-]+)""")
-_SKIP = r"[.@]([Ss]kip|xfail|only|Disabled|Ignore)|#\[ignore|(^|[^a-z])x(it|describe)\("
-_TEST_SETTING = r'"(test|check|lint)[^"]*" *:|addopts|testpaths'
+_SKIP = re.compile(r"[.@](?:[Ss]kip|xfail|only|Disabled|Ignore)|#\[ignore|\bx(?:it|describe)\(|(?m:^\s*return;?\s*$)")
+_TEST_SETTING = re.compile(
+    r'"(?:(?:pre)?test|check|lint)[^"]*" *:|"(?:jest|mocha|ava)" *: *\{|addopts|testpaths|tool[.:]pytest|norecursedirs'
+    r"|python_(?:files|functions|classes)|testPathIgnore|testMatch|skipTests|\b(?:auto)?tests? *= *false"
+)
 
 
 def is_test_path(name: str) -> bool:
@@ -34,32 +49,75 @@ def is_test_path(name: str) -> bool:
 
 
 def is_runner_setting(name: str) -> bool:
-    return bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name))) or os.path.basename(name) in _MANIFESTS
+    return bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name))) or _is_manifest(name)
+
+
+class CheckFiles:
+    """Tells the files that make up a check from the code that it checks."""
+
+    def __init__(self, command: str) -> None:
+        self._scripts = {os.path.normpath(_RECIPES.get(word, word)) for word in _SCRIPT.findall(command)}
+
+    def is_setting(self, name: str) -> bool:
+        return name in self._scripts or bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name)))
+
+    def __contains__(self, name: str) -> bool:
+        return self.is_setting(name) or _is_manifest(name) or is_test_path(name)
+
+    def list_changed(self, top: str, base: str, tree: str) -> list[str]:
+        """List the settings that were changed or added, and the tests that lost lines or gained a skip."""
+        changes = (change for change in list_changed_paths(top, base, tree) if change.name in self)
+        return [change.name for change in changes if self.is_setting(change.name) or _may_weaken(top, change)]
+
+
+def _is_manifest(name: str) -> bool:
+    return os.path.basename(name) in _MANIFESTS
+
+
+def _may_weaken(top: str, change: ChangedPath) -> bool:
+    is_manifest = _is_manifest(change.name)
+    if change.old_mode == ABSENT_MODE and (not is_manifest or change.name.endswith("/package.json")):
+        return False
+    edit = hunks.read_edit(top, change)
+    for hunk in edit.hunks:
+        removed, added = edit.old[hunk.old_start : hunk.old_end], edit.new[hunk.start : hunk.end]
+        if is_manifest:
+            lines = {line.strip().rstrip(",") for line in removed} ^ {line.strip().rstrip(",") for line in added}
+            if any(map(_TEST_SETTING.search, lines)):
+                return True
+        elif _SKIP.search("".join(added)) or not hunks.only_adds(removed, added):
+            return True
+    return False
+
+
+def run_base_tests(context: MergeContext, plan: MergePlan, changed: tuple[str, ...]) -> BaseTestResult | None:
+    """Run the base's tests on a plan's result. Return None if that leaves `changed` unexplained. Raises SotError."""
+    top, base, tree, files = plan.source.path, plan.commits.start, plan.result.tree, CheckFiles(plan.settings.check)
+    if not (differing := files.list_changed(top, base, tree)):
+        return None
+    originals = {
+        change.name: "" if change.old_mode == ABSENT_MODE else f"{change.old_mode} blob {change.old_id}"
+        for change in list_changed_paths(top, base, tree)
+        if change.name in files
+        and change.old_mode != SUBMODULE_MODE
+        and (change.name in differing or not _is_manifest(change.name))
+    }
+    swapped = tree_edits.replace_files_in_tree(GitReader(top, git.WRITE_TIMEOUT_S), tree, originals)
+    with Workbench(context) as bench:
+        outcome = bench.run_tests(plan, tree, swapped)
+    if not outcome.failure:
+        return BaseTestResult() if set(changed) <= set(differing) else None
+    names = output.list_failed_tests(lines := outcome.lines)
+    return BaseTestResult(output.pick_failure_line(lines) or outcome.failure, tuple(names[:MAX_NAMES]), len(names))
 
 
 def find_changed_tests(top: str, command: str, base: str, tree: str, earlier: CheckDetails) -> tuple[str, ...]:
     """Compare the passing `tree` with its `base`, and with the tree that failed before it. Raises RefusedError.
 
-    Adding tests is ordinary work. So against the base, a test counts only if it lost lines or gained a skip. After a
-    failure, any edit of a test that existed by then counts.
+    Adding tests is ordinary work. But after a failure, any edit of a test that existed by then counts.
     """
-    scripts = {os.path.normpath(_RECIPES.get(word, word)) for word in _SCRIPT.findall(command)}
-
-    def runs_the_check(name: str) -> bool:
-        return name in scripts or bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name)))
-
-    def is_manifest(name: str) -> bool:
-        return os.path.basename(name) in _MANIFESTS
-
-    def compare_existing_files(*options: str) -> list[str]:
-        return git.read_nul_separated_output(top, "diff-tree", "-r", "-z", "--diff-filter=a", *options, base, tree)
-
-    names = set(filter(_TEST.search, compare_existing_files("--name-only", f"-G{_SKIP}")))
-    names.update(filter(is_manifest, compare_existing_files("--name-only", f"-G{_TEST_SETTING}")))
-    for entry in compare_existing_files("--numstat"):
-        _, removed, name = entry.split("\t", 2)
-        if runs_the_check(name) or (removed != "0" and _TEST.search(name)):
-            names.add(name)
+    files = CheckFiles(command)
+    names = set(files.list_changed(top, base, tree))
     own = {change.name for change in list_changed_paths(top, base, tree)}
     names.update(own.intersection(earlier.changed_tests))
     if earlier.failed_tree and git.run(top, "cat-file", "-e", earlier.failed_tree).ok:
@@ -68,6 +126,6 @@ def find_changed_tests(top: str, command: str, base: str, tree: str, earlier: Ch
         own.update(change.name for change in added)
         for change in list_changed_paths(top, earlier.failed_tree, tree):
             name, existed = change.name, change.old_mode != ABSENT_MODE
-            if name in own and (runs_the_check(name) or is_manifest(name) or (existed and _TEST.search(name))):
+            if name in own and name in files and (existed or _is_manifest(name) or files.is_setting(name)):
                 names.add(name)
     return tuple(sorted(names)[:MAX_NAMES])

@@ -13,6 +13,19 @@ if TYPE_CHECKING:
 SUMMARY_CHARS = 300
 _FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
 _WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error) "
+_FAILED_TEST = re.compile(
+    r"(?:FAILED|ERROR) (\S+\.py.*?)(?: - .*)?$"  # pytest
+    r"|(?:FAIL|ERROR): (\w+ \(.*\))|--- FAIL: (\S+)|test (\S+) \.\.\. FAILED"  # unittest, Go, Cargo
+    r"|not ok \d+ (?:- )?(.+)|FAIL +(.+ > .+)|● (?!Console)(.+)"  # TAP, Vitest, Jest
+    r"|(?:✖|\(fail\)) (.+) [(\[][\d.]+ms.$"  # Node, Bun
+    r"|\[ERROR\] (\S+).*Time elapsed.*<<< \w+!$|(.+ > .+) FAILED$"  # Maven, Gradle
+)
+
+
+def list_failed_tests(output: Sequence[str]) -> list[str]:
+    matches = filter(None, (_FAILED_TEST.match(line.strip()[:SUMMARY_CHARS]) for line in output))
+    names = (sanitize_line("".join(match.groups("")), SUMMARY_CHARS) for match in matches)
+    return [name for name in dict.fromkeys(names) if name != "Tests"]  # Maven's line for a whole class
 
 
 def pick_failure_line(output: Sequence[str]) -> str:

@@ -14,7 +14,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.work import checkout, git, project
 from sot_tui.work.branches import landed, stacked
 from sot_tui.work.checks import inputs
-from sot_tui.work.checks.changed_tests import find_changed_tests
+from sot_tui.work.checks.changed_tests import find_changed_tests, run_base_tests
 from sot_tui.work.checks.lost_tests import find_lost_tests
 from sot_tui.work.checks.output import SUMMARY_CHARS, pick_failure_line
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
@@ -81,7 +81,8 @@ class TurnCheck:
             commit = stacked.create_snapshot(top, commit, tree)
             plan = plans.plan_merge_of_committed_work(plan.work_tree._replace(head=commit), occupants)
         self._check = self._check._replace(commit=commit, conflicts=plan.result.conflicts[:MAX_LISTED_PATHS])
-        evidence = self._earlier.evidence if tree == self._earlier.work_tree else PassEvidence()
+        is_repeat = (tree, plan.settings.check) == (self._earlier.work_tree, self._earlier.command)
+        evidence = self._earlier.evidence if is_repeat else PassEvidence()
         self._details = self._details._replace(work_tree=tree, command=plan.settings.check, evidence=evidence)
         if conflicts := plan.result.conflicts:
             self._conflict = f"{wording.describe_conflict(plan, conflicts)}, so it was checked alone"
@@ -126,12 +127,17 @@ class TurnCheck:
                 found = workbench.check_predicted_result(self._context, plan)
             except MergeStoppedError as stopped:
                 return self._report_failure(plan, stopped.result)
-            passed_trees.record_pass(plan, tree)
             # A race in the same work has not gone away because it did not show this time.
-            evidence = found._replace(first_failure=found.first_failure or evidence.first_failure)
+            first_failure = found.first_failure or evidence.first_failure
+            evidence = found._replace(first_failure=first_failure, base_tests=evidence.base_tests)
         is_same_work = self._earlier.work_tree == self._details.work_tree
         changed = self._earlier.changed_tests if is_same_work else ()
         changed = changed or find_changed_tests(top, plan.settings.check, base, tree, self._earlier)
+        if changed and not evidence.base_tests:
+            self._context.begin_stage(MergeStage.BASE_TESTS)
+            evidence = evidence._replace(base_tests=run_base_tests(self._context, plan, changed))
+        if not is_known:
+            passed_trees.record_pass(plan, tree)
         self._check = self._check._replace(changed_tests=changed, evidence=evidence)
         self._details = self._details._replace(changed_tests=changed, evidence=evidence, failed_tree="", failed_base="")
         return self._report(CheckState.PASSED, "The same files passed before" if is_known else "")

@@ -12,6 +12,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project
 from sot_tui.work.checks.output import pick_failure_line
+from sot_tui.work.checks.steps import keep_only_tests
 from sot_tui.work.merge import prompts
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError, OutputTail
 from sot_tui.work.shell.commands import prepare_command
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.scratch import ScratchWorktree
 
 _COMMAND_NOT_FOUND = 127
+_KEPT_BYTES = 1 << 20
 _SETUP, _CHECK = MergeFailureReason.SETUP, MergeFailureReason.CHECK
 
 
@@ -33,7 +35,18 @@ class StepOutcome(NamedTuple):
     """Such as `failed (exit 1)`; empty if it passed."""
     code: int = 0
     """0 too if it ran out of time or rewrote files, which no second run would change."""
-    output: tuple[str, ...] = ()
+    printed: bytes = b""
+
+    @property
+    def lines(self) -> list[str]:
+        return project.split_output_into_lines(self.printed)
+
+    @property
+    def output(self) -> list[str]:
+        """The last few lines."""
+        tail = OutputTail()
+        tail.append_output(self.printed)
+        return tail.get_last_lines()
 
 
 class ScratchCommands:
@@ -78,7 +91,17 @@ class ScratchCommands:
         may_be_flaky = outcome.code not in {0, _COMMAND_NOT_FOUND}
         if not may_be_flaky or self._run_afresh(MergeStage.RERUN, commit, _CHECK):
             raise self._explain_failure(_CHECK, outcome, base)
-        return PassEvidence(pick_failure_line(outcome.output) or f"It {outcome.failure}", warning)
+        return PassEvidence(pick_failure_line(outcome.lines) or f"It {outcome.failure}", warning)
+
+    def run_tests(self, swapped: str) -> StepOutcome:
+        """Run the set-up and the check's tests, once and quietly. The tree `swapped`, if any, goes in between."""
+        self._is_quiet = True
+        if (outcome := self._run_setup()).failure:
+            return outcome
+        if swapped:
+            self._scratch.run_git_without_hooks("read-tree", "--reset", "-u", swapped)
+        self._refuse_foreign_code()
+        return self._run_command(_CHECK, keep_only_tests(self._commands[_CHECK]))
 
     def close(self) -> None:
         self._tear_down()
@@ -120,7 +143,7 @@ class ScratchCommands:
         return outcome._replace(failure=f"rewrote the tracked {join_names_with_limit(names, 3)}") if names else outcome
 
     def _run_command(self, step: MergeFailureReason, command: str) -> StepOutcome:
-        scratch, context, tail = self._scratch, self._context, OutputTail()
+        scratch, context, printed = self._scratch, self._context, bytearray()
         if cause := isolation.find_shared_install(scratch.working_copy, command, scratch.command_environ):
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The {step.value} was refused: {cause}")
         self._needs_teardown = True
@@ -129,7 +152,8 @@ class ScratchCommands:
 
         def on_output(data: bytes) -> None:
             context.raise_if_cancelled()
-            tail.append_output(data)
+            printed.extend(data)
+            del printed[:-_KEPT_BYTES]
             context.on_output(b"" if self._is_quiet else data)
             if context.home.clock.monotonic() > deadline:
                 raise TimeoutError
@@ -141,7 +165,7 @@ class ScratchCommands:
             failure = f"failed (exit {code})" if code else ""
         except TimeoutError:
             code, failure = 0, f"did not finish in {format_age(self._time_limit)}"
-        return StepOutcome(failure, code, tuple(tail.get_last_lines()))
+        return StepOutcome(failure, code, bytes(printed))
 
     def _refuse_foreign_code(self) -> None:
         scratch = self._scratch

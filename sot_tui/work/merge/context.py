@@ -27,6 +27,7 @@ class MergeStage(Enum):
     CHECK = "checking"
     RERUN = "failed; running it once more"
     BASE = "failed; trying the base alone"
+    BASE_TESTS = "passed; trying the base's tests"
     HALVING = "failed; finding the task at fault"
     LANDING = "landing"
     CLEANUP = "cleaning up"

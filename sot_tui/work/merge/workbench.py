@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from typing import Self
 
     from sot_tui.base.git.check import PassEvidence
+    from sot_tui.work.merge.checking import StepOutcome
     from sot_tui.work.merge.context import MergeContext
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
@@ -107,6 +108,11 @@ class Workbench:
             self._close()  # the check may have changed anything there
         passed_trees.record_duration(plan, self._context.home.clock.monotonic() - began)
         return evidence
+
+    def run_tests(self, plan: MergePlan, tree: str, swapped: str = "") -> StepOutcome:
+        """Try a tree that will not land, as in `ScratchCommands.run_tests`."""
+        commit = dry_run.commit_tree(plan.source.path, tree, plan.commits.start)
+        return self._check_out(plan._replace(commits=plan.commits._replace(start=commit)))[1].run_tests(swapped)
 
     def _check_out(self, plan: MergePlan) -> tuple[ScratchWorktree, ScratchCommands]:
         if self._open and self._open[0].plan.hooks == plan.hooks:
