@@ -308,6 +308,9 @@ _ACTIONS = (
         "Comment on the line or range, or edit a comment.",
         writes=True,
     ),
+    UserAction(
+        KeyContext.CHANGES, "untested", ("u",), "ask for tests", "Comment on each untested change.", writes=True
+    ),
     UserAction(KeyContext.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
     UserAction(
         KeyContext.CHANGES,
@@ -675,6 +678,14 @@ _ACTIONS = (
         ("R",),
         "check now",
         "Check its work now, and after its later turns.",
+        gives_way=True,
+    ),
+    UserAction(
+        KeyContext.CHECK,
+        "untested",
+        ("u",),
+        "find untested",
+        "Check it, and look for untested changes.",
         gives_way=True,
     ),
     UserAction(KeyContext.CHECK, "end", ("x",), "stop tries", "Send no more failures back to it.", gives_way=True),

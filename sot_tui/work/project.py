@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 ASKED_KEY = "sot-tui.asked"
 """Set once the user has accepted or declined the proposed settings."""
+UNTESTED_KEY = "sot-tui.untested"
 _WATCHDOG_SCRIPT = 'read -r _ || { kill -TERM "-$1" && sleep 2 && kill -KILL "-$1"; }'
 """Stops a process group if its input ends without a line, which means that this process was killed."""
 _POLL_SECS, _KILL_WAIT_SECS = 0.1, 2.0
@@ -44,6 +45,7 @@ class ProjectSettings(NamedTuple):
     """Patterns for the ignored files to copy into each worktree, in the syntax of `.gitignore`."""
     teardown: str = ""
     was_asked: bool = False
+    finds_untested: bool = False
 
     @property
     def check_recipe(self) -> tuple[object, ...]:
@@ -73,7 +75,8 @@ def parse_project_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings
     setup, check, method, copy, teardown = (last.get(f"sot-tui.{key}", "") for key in keys)
     patterns = tuple(filter(None, (word.removeprefix("./").removesuffix(",") for word in _split_words(copy))))
     was_asked = last.get(ASKED_KEY, "false") != "false"
-    return ProjectSettings(setup, check, method.lower(), tuple(generated), patterns, teardown, was_asked)
+    untested = last.get(UNTESTED_KEY, "").lower() in {"true", "yes", "on", "1"}
+    return ProjectSettings(setup, check, method.lower(), tuple(generated), patterns, teardown, was_asked, untested)
 
 
 def _split_words(text: str) -> list[str]:

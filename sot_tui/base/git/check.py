@@ -35,6 +35,27 @@ class Hunk(NamedTuple):
     start: int
     end: int
 
+    @property
+    def only_removes(self) -> bool:
+        return self.start == self.end
+
+    @property
+    def line_numbers(self) -> range:
+        """In the new file, or in the old one if it only removes."""
+        return range(self.old_start + 1, self.old_end + 1) if self.only_removes else range(self.start + 1, self.end + 1)
+
+
+class UntestedSearch(NamedTuple):
+    """The search for changes that can be undone without any test noticing."""
+
+    is_running: bool = True
+    changes: tuple[Hunk, ...] = ()
+    unreached: tuple[str, ...] = ()
+    """The first few files with changes that it did not get to, and in `reason` why."""
+    reason: str = ""
+    runs: int = 0
+    secs: float = 0.0
+
 
 class BaseTestResult(NamedTuple):
     """What the base's tests, with the base's settings, say about the new code."""
@@ -54,6 +75,11 @@ class PassEvidence(NamedTuple):
     warning: str = ""
     base_tests: BaseTestResult | None = None
     """None unless the work changed tests, and the base's tests could tell what that hides."""
+    search: UntestedSearch | None = None
+
+    @property
+    def untested(self) -> tuple[Hunk, ...]:
+        return self.search.changes if self.search else ()
 
 
 class TurnEnd(NamedTuple):

@@ -50,7 +50,7 @@ async def _read_check_output(context: CommandContext, command: ReadCheckOutput) 
 @command_handler(RunCheck, log=EventTopic.MERGE, rescan=False)
 async def _run_check(context: CommandContext, command: RunCheck) -> CommandOutcome:
     agent = _find_agent(context, command.agent)
-    await context.get(CheckService).check_now(agent)
+    await context.get(CheckService).check_now(agent, find_untested=command.find_untested)
     return CommandOutcome(
         good=True, sentence=f"{labels.display_name(context.core.fleet, agent)} is checked from now on"
     )

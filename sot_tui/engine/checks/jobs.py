@@ -1,4 +1,7 @@
-"""Runs the checks that are due: one at a time in each repository, a few in all, and none ahead of a merge."""
+"""Runs the checks that are due: one at a time in each repository, a few in all, and none ahead of a merge.
+
+While there are neither checks nor merges, it searches one passed work at a time for untested changes.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +22,10 @@ from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.checks.wording import describe_check
-from sot_tui.work.checks.values import CheckReport
+from sot_tui.work.checks.values import CheckDetails, CheckReport
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
@@ -37,6 +40,7 @@ class CheckJobs:
         self._workers = WorkerLauncher(core, "sot_tui.engine.checks.worker")
         self._runner, self._room = JobRunner(), asyncio.Semaphore(MAX_RUNNING)
         self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._search: tuple[str, asyncio.Task[None]] | None = None
         self.progress: dict[str, tuple[str, tuple[str, ...]]] = {}
         """The step and the output of each running check."""
 
@@ -55,7 +59,40 @@ class CheckJobs:
 
     async def close(self) -> None:
         tasks, self._tasks = self._tasks, {}
-        await cancel_and_wait(*tasks.values())
+        search, self._search = self._search, None
+        await cancel_and_wait(*tasks.values(), *search[1:] if search else ())
+
+    def advance_search(self, agents: Sequence[AgentView]) -> None:
+        """Start the next step of a search for untested changes, or stop the one that is in the way or out of date."""
+        records = self._store.records
+        is_busy = any(not task.done() for task in self._tasks.values()) or any(
+            merge.is_pending for merge in self._core.fleet.merges.values()
+        )
+        due = {agent.id: agent for agent in agents if agent.id in records and records[agent.id].is_search_due}
+        if self._search:
+            key, task = self._search
+            if task.done():
+                task.result()  # a crash fails the service
+            elif key in due and not is_busy:
+                return
+            task.cancel()
+        agent = None if is_busy else next(iter(due.values()), None)
+        self._search = agent and (agent.id, asyncio.create_task(self._search_once(agent)))
+
+    async def _search_once(self, agent: AgentView) -> None:
+        async def ignore_progress(_: object) -> None:
+            pass
+
+        records, details = self._store.records, self._store.records[agent.id].details
+        task = {"search": True, "earlier": details, "time_limit": self._core.settings.config.get_seconds("check_secs")}
+        try:
+            environ = await self._read_environment(agent)
+            result = await self._workers.run(CheckDetails, environ, task, progress=ignore_progress)
+        except SotError as error:
+            result = details.stop_search(error.message)
+        if (record := records.get(agent.id)) and record.is_search_due and record.details == details:
+            records[agent.id] = record._replace(check=record.check._replace(evidence=result.evidence), details=result)
+        self._store.changed.set()
 
     async def _check(self, agent: AgentView, repository: str, *, reuse_pass: bool) -> None:
         records, report = self._store.records, None
@@ -93,6 +130,7 @@ class CheckJobs:
             "earlier": record.details,
             "time_limit": self._core.settings.config.get_seconds("check_secs"),
             "reuse_pass": reuse_pass,
+            "find_untested": record.finds_untested,
             "task_period": (record.check.turn_end.began, record.check.finished_at) if record.is_requested else None,
         }
         self.progress[agent.id] = ("Starting", ())

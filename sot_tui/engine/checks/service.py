@@ -84,7 +84,7 @@ class CheckService:
         self._places = {}
         self._store.changed.set()
 
-    async def check_now(self, agent: AgentView) -> None:
+    async def check_now(self, agent: AgentView, *, find_untested: bool = False) -> None:
         """Check an agent's work now, even if the same files have passed, and after its later turns."""
         await self._store.load()
         place = (await self._core.pool.run(partial(_read_places, [agent.work_folder])))[agent.work_folder]
@@ -93,6 +93,7 @@ class CheckService:
         async with self._round:
             agent, now = get_roster(self._core.fleet).refresh(agent), self._clock.now()
             record = self._get_record(agent, place)._replace(is_requested=True, reruns=0)
+            record = record._replace(finds_untested=record.finds_untested or find_untested)
             if record.check.will_retry:
                 raise RefusedError("Another try is on its way to the agent")
             self._store.records[agent.id] = record
@@ -160,6 +161,7 @@ class CheckService:
         for agent in agents:
             if (place := self._places.get(agent.work_folder)) and self._update_record(agent, place):
                 self._follow_turn(agent)
+        self._jobs.advance_search(agents)
         while self._taken:
             del self._store.requests[self._taken.pop()]
         self._went_idle &= {agent.id for agent in agents if agent.work_folder not in self._places}

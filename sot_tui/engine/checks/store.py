@@ -41,6 +41,8 @@ class CheckRecord(NamedTuple):
     """Those of the last check that finished."""
     is_requested: bool = False
     """It is checked whatever the project chose."""
+    finds_untested: bool = False
+    """Its passes are searched for untested changes, whatever the project chose."""
     reruns: int = 0
     """How often it was checked again since its turn, because its files changed."""
     tried: tuple[str, ...] = ()
@@ -48,6 +50,10 @@ class CheckRecord(NamedTuple):
     prompt_id: str = ""
     """That of the last try's prompt. It is stored first, so that a restart cannot send the prompt twice."""
     is_prompt_queued: bool = False
+
+    @property
+    def is_search_due(self) -> bool:
+        return self.check.state is CheckState.PASSED and bool(self.details.pending)
 
     def restart(self, state: CheckState) -> CheckRecord:
         """Return this record without its result. If a try was on its way, that attempt begins."""

@@ -1,4 +1,4 @@
-"""The check worker: a process that checks one agent's work at low priority, and stops if the engine goes away."""
+"""The check worker: a process that checks or searches one agent's work at low priority, until the engine leaves."""
 
 from __future__ import annotations
 
@@ -10,15 +10,16 @@ from sot_tui.base.json_values import decode_value
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.work.checks.run import TurnCheck
+from sot_tui.work.checks.untested import advance_search
 from sot_tui.work.checks.values import CheckDetails
 from sot_tui.work.merge.context import MergeContext
 
-NICENESS = 10
+NICENESS, SEARCH_NICENESS = 10, 19
 
 
 def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
     with suppress(OSError):
-        os.nice(NICENESS)
+        os.nice(SEARCH_NICENESS if task.get("search") else NICENESS)
     reporter = ProgressReporter(engine)
     context = MergeContext(
         CommHome(task["home"]),
@@ -29,8 +30,14 @@ def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
         is_cancelled=reporter.is_cancelled,
     )
     earlier = decode_value(CheckDetails, task["earlier"], lenient=True)
+    if task.get("search"):
+        return advance_search(context._replace(time_limit=task["time_limit"]), earlier)
     check = TurnCheck(context, task["folder"], earlier, task["time_limit"])
-    return check.run(reuse_pass=task["reuse_pass"], task_period=task.get("task_period"))
+    return check.run(
+        reuse_pass=task["reuse_pass"],
+        task_period=task.get("task_period"),
+        find_untested=task.get("find_untested", False),
+    )
 
 
 if __name__ == "__main__":

@@ -30,6 +30,8 @@ class RunCheck(Command[CommandOutcome], name="run_check"):
     """Check an agent's work now, and after each of its later turns."""
 
     agent: str
+    find_untested: bool = False
+    """From now on, also search its passes for untested changes."""
 
 
 @frozen

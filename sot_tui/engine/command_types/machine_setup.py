@@ -82,3 +82,5 @@ class AnswerProjectQuestion(Command[CommandOutcome], name="save_project_settings
     answer: ProjectRecipe | None = None
     check_turns: bool | None = None
     """Whether the check runs at each turn's end. None leaves that as it is."""
+    find_untested: bool | None = None
+    """Whether passes are searched for untested changes. None leaves that as it is."""

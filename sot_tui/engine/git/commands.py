@@ -110,7 +110,11 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
         return command.build_refusal("a project's folder must be an absolute path")
     try:
         warnings = await context.in_thread(
-            question.save_answer, command.folder, command.answer, check_turns=command.check_turns
+            question.save_answer,
+            command.folder,
+            command.answer,
+            check_turns=command.check_turns,
+            find_untested=command.find_untested,
         )
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))

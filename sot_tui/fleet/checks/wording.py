@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.git.check import CheckState, UntestedSearch, WorkCheck
 
 _WORDS = {
     CheckState.CHECKING: "checking",
@@ -36,6 +36,14 @@ def _list_notes(check: WorkCheck) -> list[tuple[str, str]]:
         notes.append(_describe_changed_tests(check))
     if evidence.first_failure:
         notes.append(("second run", f"Its first run failed: {evidence.first_failure}"))
+    if search := evidence.search:
+        if count := len(search.changes):
+            files = ", ".join(dict.fromkeys(hunk.path for hunk in search.changes))
+            notes.append((f"{count} change{'s' * (count > 1)} untested", f"No test noticed undoing changes in {files}"))
+        if search.is_running:
+            notes.append(("searching…", "Looking for untested changes"))
+        if search.unreached:
+            notes.append(("search cut short", f"Not searched, since {search.reason}: {', '.join(search.unreached)}"))
     if check.changed_tests and not check.has_doubtful_tests:
         notes.append(_describe_changed_tests(check))
     return notes
@@ -69,6 +77,24 @@ def describe_check_in_full(check: WorkCheck) -> str:
     return ": ".join(filter(None, (describe_check(check), explain_check(check))))
 
 
+def _search_as_json(search: UntestedSearch | None) -> dict[str, object] | None:
+    return search and {
+        "running": search.is_running,
+        "changes": [
+            {
+                "path": hunk.path,
+                "line": hunk.line_numbers[0],
+                "count": len(hunk.line_numbers),
+                "removed": hunk.only_removes,
+            }
+            for hunk in search.changes
+        ],
+        "not_reached": list(search.unreached),
+        "reason": search.reason or None,
+        "runs": search.runs,
+    }
+
+
 def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
     base = check.evidence.base_tests if check else None
     return check and {
@@ -81,6 +107,7 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "lost_tests": list(check.doubts.lost_tests),
         "main_checkout_changes": list(check.doubts.main_checkout_changes),
         "base_tests": base and {"failure": base.failure or None, "failed": list(base.names), "count": base.total},
+        "untested": _search_as_json(check.evidence.search),
         "first_failure": check.evidence.first_failure or None,
         "warning": check.evidence.warning or None,
         "conflicts": None if check.conflicts is None else list(check.conflicts),

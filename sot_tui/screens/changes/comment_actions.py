@@ -104,6 +104,9 @@ class CommentEditor:
         return show.sanitize(" · ".join(filter(None, parts)))
 
 
+_TEST_REQUEST = "The tests still pass without this change. Please add one that would fail without it."
+
+
 class CommentActions(ActionGroup):
     """`key` is the agent's key in the list."""
 
@@ -149,6 +152,20 @@ class CommentActions(ActionGroup):
             )
             return
         self.editor.open(comment)
+
+    def action_untested(self) -> None:
+        """Put a comment that asks for a test on each untested change that has no unsent comment yet."""
+        view, taken = self.diff, {old[1:5] for old in self.comments.by_id.values() if not old.sent}
+        blobs, count = {file.path: file.blobs[1] for file in view.files}, 0
+        for hunk in view.untested:
+            rows = [view.rows[hunk.path][at] for at in view.find_rows_of_hunk(hunk)]
+            if rows and (new := create_empty_comment(hunk.path, rows))[1:5] not in taken:
+                count += 1
+                new = new._replace(id=f"{new.id}{count}", text=_TEST_REQUEST, draft=False, blob=blobs[hunk.path])
+                self.comments.save_comment(new)
+        self._show_comments()
+        send = key_label_for("send", KeyContext.CHANGES)
+        self.window_state.show_success(f"Added {show.pluralize(count, 'comment')}. Press {send} to send")
 
     @in_worker("delete")
     async def action_delete(self) -> None:

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from rich.style import Style
     from textual.strip import Strip
 
+    from sot_tui.base.git.check import Hunk
     from sot_tui.base.git.status import ChangedFile
     from sot_tui.work.review.values import ReviewComment
 
@@ -66,6 +67,11 @@ def _sanitize_and_truncate(text: str) -> str:
     excess = len(text) - _MAX_LINE_CHARS
     shown = text if excess <= 0 else f"{text[:_MAX_LINE_CHARS]}… ({excess:,} more characters)"
     return show.sanitize_long_line(diff.reveal_hidden_characters(shown))
+
+
+def _is_in_hunk(row: diff.DiffLine, hunk: Hunk) -> bool:
+    sign, number = (diff.REMOVED, row.old) if hunk.only_removes else (diff.ADDED, row.new)
+    return row.sign == sign and number in hunk.line_numbers
 
 
 @lru_cache(256)
@@ -125,6 +131,7 @@ class DiffView(LineList):
         """Paths of the files that are collapsed to their header row."""
         self.labels: dict[str, str] = {}
         """Words to show after a file's name, such as `viewed`, by path."""
+        self.untested: Sequence[Hunk] = ()
         self._search_pattern: re.Pattern[str] | None = None
         self.range_from: DiffScreenRow | None = None
         self._code_rows: list[DiffScreenRow] = []
@@ -175,6 +182,9 @@ class DiffView(LineList):
             for row in self.rows[self.files[spot.file].path][max(0, first) : max(0, last + 1)]
             if row.sign in diff.CODE_SIGNS
         ]
+
+    def find_rows_of_hunk(self, hunk: Hunk) -> list[int]:
+        return [at for at, row in enumerate(self.rows.get(hunk.path, ())) if _is_in_hunk(row, hunk)]
 
     def find_screen_row_of_diff_line(self, file: int, row: int) -> int:
         """Return the index of the first screen row that shows line `row` of a file's diff."""
@@ -300,9 +310,11 @@ class DiffView(LineList):
                 edge,
                 StyledTextSpan(show.fit_to_width(text, width), "remark" if spot.start else "remark second"),
             )
+        untested = [hunk for hunk in self.untested if hunk.path == file.path]
         if spot.row == HEADER_ROW:
             name = "▸ " * (file.path in self.collapsed) + show.sanitize(diff.reveal_hidden_characters(file.path))
-            about = ", ".join(filter(None, (summary.describe_file_change(file), self.labels.get(file.path))))
+            labels = (summary.describe_file_change(file), self.labels.get(file.path), "untested" * bool(untested))
+            about = ", ".join(filter(None, labels))
             return (
                 bar,
                 StyledTextSpan(name, "strong"),
@@ -324,6 +336,8 @@ class DiffView(LineList):
             bar, background = StyledTextSpan("▌", "bar"), "range"
         elif selected and self.has_focus:
             background = ""
+        elif any(_is_in_hunk(row, hunk) for hunk in untested):
+            bar = StyledTextSpan("┃", "second")
         numbers = "".join(f"{'' if spot.start else number or '':>{self._digits}} " for number in (row.old, row.new))
         return (
             bar,

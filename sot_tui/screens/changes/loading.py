@@ -44,6 +44,8 @@ class DiffLoader:
         self.range = DiffRange.SINCE_SEEN
         self.seen = ReviewedVersion()
         """What the user had seen before this screen was opened."""
+        self.first_paths: set[str] = set()
+        """The files that come before the others."""
 
     async def load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
         """Load the diff for the selected tab. If `current` is still up to date, its parsed lines are reused.
@@ -58,8 +60,9 @@ class DiffLoader:
         if result.diff and not result.diff.files and self.range is DiffRange.SINCE_SEEN:  # the review opens on this
             result = await self._read_older_changes(result)
         if result.diff is not None:
-            rows = await run_in_daemon_thread(_parse_diff, result.diff)
-            return LoadedDiff(result.status, result.shown, result.diff, rows)
+            files = sorted(result.diff.files, key=lambda entry: entry.file.path not in self.first_paths)
+            ordered = result.diff._replace(files=tuple(files))
+            return LoadedDiff(result.status, result.shown, ordered, await run_in_daemon_thread(_parse_diff, ordered))
         if current and not result.fault:
             return current._replace(status=result.status, version=result.shown)
         return make_empty_diff_with_note(f"{self._folder}: {result.fault}", result.status)

@@ -62,6 +62,15 @@ class DiffNavigation(ActionGroup):
         elif not self.diff.jump_to_change(direction):
             self.window_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
 
+    def go_to_first_concern(self) -> None:
+        """Go to the first finding, or else to the first untested change."""
+        paths = [file.path for file in self.diff.files]
+        for hunk in self.diff.untested:
+            if rows := self.diff.find_rows_of_hunk(hunk):
+                self._folding.go_to_row(paths.index(hunk.path), rows[0])
+                break
+        self._findings.go_to_next(0)
+
     def action_previous_change(self) -> None:
         self.action_next_change(-1)
 

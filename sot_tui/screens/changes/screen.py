@@ -18,6 +18,7 @@ from textual.widgets import TextArea
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview, PromptTarget
+from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.status.reviews import DONE, NO_REVIEW, AgentReview
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
@@ -122,7 +123,8 @@ class ChangesScreen(BaseScreen[None]):
         rest.
         """
         await self._load_review()
-        if self._findings.undecided_ids:  # they are about all of the work
+        self._mark_untested_changes()
+        if self._findings.undecided_ids or self.diff.untested:  # they are about all of the work
             self._loader.range = DiffRange.SINCE_BASE
         self._diff_requested.set()
         try:
@@ -132,6 +134,13 @@ class ChangesScreen(BaseScreen[None]):
                 f"The changes could not be read: {error.message}. Press "
                 f"{key_label_for('reload', KeyContext.CHANGES)} to try again"
             )
+
+    def _mark_untested_changes(self) -> None:
+        line = self.window_state.find_agent_list_entry(self._key)
+        check = line and get_current_check(line.agent, self.window_state.now())
+        if (untested := check.evidence.untested if check else ()) != self.diff.untested:
+            self.diff.untested, self._loader.first_paths = untested, {hunk.path for hunk in untested}
+            self.diff.repaint()
 
     async def _load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
         loaded = await self._loader.load_diff(quick=quick, current=current)
@@ -168,7 +177,7 @@ class ChangesScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def _show_initial_diff(self) -> None:
         self._show_review_diff(await asyncio.shield(self._initial_load))
-        self.call_after_refresh(self._findings.go_to_next, 0)
+        self.call_after_refresh(self._navigation.go_to_first_concern)
         self.call_after_refresh(self.action_reload)
 
     @work(group="changes", exit_on_error=False)
@@ -226,6 +235,7 @@ class ChangesScreen(BaseScreen[None]):
         if line and self._last_delivery_state != (now := (line.agent.mail, fleet.events, line.state, fleet.queues)):
             self._last_delivery_state = now
             self._update_delivery_status(line.agent.address)
+        self._mark_untested_changes()
         earlier, self._last_review = self._last_review, self._agent_review
         if self._last_review.state == DONE and (earlier.id, earlier.state) != (self._last_review.id, DONE):
             self._load_findings()
@@ -400,6 +410,7 @@ class ChangesScreen(BaseScreen[None]):
                 f"That file is on {self.window_state.machine}. To edit it there, press "
                 f"{key_label_for('back', KeyContext.CHANGES)} and then {key_label_for('shell')} for a shell"
             ): (name == "open_editor" and self.window_state.machine),
+            "No change is known to be untested": name == "untested" and not self.diff.untested,
             "Select a comment first": name == "delete" and not self._commenting.find_selected_comment(),
             f"No comment is ready. Press {key_label_for('comment', KeyContext.CHANGES)} to write or finish one": name
             in {"send", "copy"}

@@ -20,6 +20,8 @@ from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from textual.app import ComposeResult
 
     from sot_tui.base.git.check import WorkCheck
@@ -88,7 +90,7 @@ class CheckDialog(Dialog[None]):
         check = self._check
         if reason := super().explain_why_action_unavailable(name):
             return reason
-        if name in {"reply", "reload"} and check and check.will_retry:
+        if name in {"reply", "reload", "untested"} and check and check.will_retry:
             return "Another try is on its way to the agent"
         if name == "reply":
             has_prompt = check == self._output_of and bool(self._output.fix_prompt)
@@ -109,11 +111,14 @@ class CheckDialog(Dialog[None]):
     def action_reload(self) -> None:
         self._send(RunCheck)
 
+    def action_untested(self) -> None:
+        self._send(lambda agent: RunCheck(agent, find_untested=True))
+
     def action_end(self) -> None:
         self._send(StopTries)
 
     @work(group=OPENING, exit_on_error=False)
-    async def _send(self, command: type[RunCheck | StopTries]) -> None:
+    async def _send(self, command: Callable[[str], RunCheck | StopTries]) -> None:
         if line := self.window_state.find_agent_list_entry(self._key):
             self.window_state.show_command_result(await self.window_state.client.run_command(command(line.agent.id)))
 

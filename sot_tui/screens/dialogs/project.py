@@ -36,7 +36,11 @@ _FIELDS = {
     "teardown": ("Teardown", "Optional; runs before removal"),
 }
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
-_WHEN = (RadioOption("merge", "before a merge"), RadioOption("turn", "also after each turn"))
+_WHEN = (
+    RadioOption("merge", "before a merge"),
+    RadioOption("turn", "also after each turn"),
+    RadioOption("untested", "and then look for untested changes"),
+)
 
 
 class _WrappingField(SanitizedTextArea):
@@ -69,7 +73,9 @@ class ProjectDialog(YesNoDialog[bool]):
             )
             for name, value in question.proposed._asdict().items()
         ]
-        self._when = RadioGroup(_WHEN, "turn" if question.checks_turns else "merge", lambda _: None, self._leave_choice)
+        when = "untested" if question.finds_untested else "turn" if question.checks_turns else "merge"
+        options = _WHEN[:2] if question.finds_untested is None else _WHEN
+        self._when = RadioGroup(options, when, lambda _: None, self._leave_choice)
 
     def _leave_choice(self) -> None:
         self.focus_next()
@@ -133,8 +139,9 @@ class ProjectDialog(YesNoDialog[bool]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _send_answer(self, answer: ProjectRecipe | None) -> None:
-        check_turns = self._when.selected_key == "turn" if self._when.is_attached else None
-        command = AnswerProjectQuestion(self._question.folder, answer, check_turns)
+        when = self._when.selected_key
+        choices = (when != "merge", when == "untested") if self._when.is_attached else ()
+        command = AnswerProjectQuestion(self._question.folder, answer, *choices)
         outcome = await self.window_state.client.run_command(command)
         if not outcome.good:
             self._show_error(outcome.sentence)

@@ -46,6 +46,7 @@ def read_inputs_again(inputs: CheckInputs) -> CheckInputs:
         git.read_output(inputs.top, "for-each-ref", *inputs.refs),
         settings.check_recipe,
         find_unapproved_command(inputs.common, settings),
+        *[project.UNTESTED_KEY] * settings.finds_untested,
     )
     files = uncommitted.read_uncommitted_files(inputs.top).fingerprint
     return inputs._replace(commits_and_commands=short_hash(repr(facts)), files=files)

@@ -13,7 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import checkout, git, project
 from sot_tui.work.branches import landed, stacked
-from sot_tui.work.checks import inputs
+from sot_tui.work.checks import inputs, untested
 from sot_tui.work.checks.changed_tests import find_changed_tests, run_base_tests
 from sot_tui.work.checks.lost_tests import find_lost_tests
 from sot_tui.work.checks.output import SUMMARY_CHARS, pick_failure_line
@@ -46,7 +46,9 @@ class TurnCheck:
         self._commands: dict[MergeStage, str] = {}
         self._conflict = self._conflict_prompt = ""
 
-    def run(self, *, reuse_pass: bool, task_period: tuple[float, float] | None = None) -> CheckReport:
+    def run(
+        self, *, reuse_pass: bool, task_period: tuple[float, float] | None = None, find_untested: bool = False
+    ) -> CheckReport:
         """Return the result. Its state is still CHECKING if it was cancelled or gave way to a merge.
 
         `task_period` is when the turn began (0 if unknown) and ended, if the work is a task and not a conversation.
@@ -59,7 +61,12 @@ class TurnCheck:
                     return self._report(CheckState.NO_CHANGES, "It has no changes to merge")
                 if not reuse_pass:
                     passed_trees.forget_pass(plan, plan.result.tree)
-                return self._check_plan(plan)
+                check, details = self._check_plan(plan)
+                is_wanted = details.has_passed and (find_untested or plan.settings.finds_untested)
+                if not (is_wanted and reuse_pass and details.evidence.search):
+                    details = details._replace(evidence=details.evidence._replace(search=None), pending=())
+                    details = untested.begin_search(plan, details) if is_wanted else details
+                return CheckReport(check._replace(evidence=details.evidence) if details.has_passed else check, details)
         except (SotError, OSError) as error:
             state = CheckState.CHECKING if self._caller.is_cancelled() else CheckState.NOT_RUN
             return self._report(state, describe_error(error))
@@ -129,7 +136,9 @@ class TurnCheck:
                 return self._report_failure(plan, stopped.result)
             # A race in the same work has not gone away because it did not show this time.
             first_failure = found.first_failure or evidence.first_failure
-            evidence = found._replace(first_failure=first_failure, base_tests=evidence.base_tests)
+            evidence = found._replace(
+                first_failure=first_failure, base_tests=evidence.base_tests, search=evidence.search
+            )
         is_same_work = self._earlier.work_tree == self._details.work_tree
         changed = self._earlier.changed_tests if is_same_work else ()
         changed = changed or find_changed_tests(top, plan.settings.check, base, tree, self._earlier)
@@ -138,7 +147,7 @@ class TurnCheck:
             evidence = evidence._replace(base_tests=run_base_tests(self._context, plan, changed))
         if not is_known:
             passed_trees.record_pass(plan, tree)
-        self._check = self._check._replace(changed_tests=changed, evidence=evidence)
+        self._check = self._check._replace(changed_tests=changed)
         self._details = self._details._replace(changed_tests=changed, evidence=evidence, failed_tree="", failed_base="")
         return self._report(CheckState.PASSED, "The same files passed before" if is_known else "")
 

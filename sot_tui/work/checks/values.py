@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git.check import PassEvidence, WorkCheck
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.git.check import Hunk, PassEvidence, UntestedSearch, WorkCheck
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+_MAX_UNREACHED = 20
 
 
 class CheckInputs(NamedTuple):
@@ -38,6 +43,18 @@ class CheckDetails(NamedTuple):
     lost_tests: tuple[str, ...] = ()
     evidence: PassEvidence = PassEvidence()
     """That of `work_tree`'s last pass. It outlasts a move of the base."""
+    pending: tuple[tuple[Hunk, ...], ...] = ()
+    """The groups of hunks between `fork` and `work_tree` that the search for untested changes has yet to undo."""
+    fork: str = ""
+
+    def with_search(self, search: UntestedSearch, pending: Sequence[tuple[Hunk, ...]]) -> CheckDetails:
+        evidence = self.evidence._replace(search=search._replace(is_running=bool(pending)))
+        return self._replace(evidence=evidence, pending=tuple(pending))
+
+    def stop_search(self, reason: str) -> CheckDetails:
+        files = sorted({hunk.path for group in self.pending for hunk in group})[:_MAX_UNREACHED]
+        search = self.evidence.search or UntestedSearch()
+        return self.with_search(search._replace(unreached=tuple(files), reason=reason), ())
 
 
 class CheckReport(NamedTuple):

@@ -55,6 +55,7 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
         is_teardown_approved=approval.is_approved(common, settings.teardown),
         is_check_approved=approval.is_approved(common, settings.check),
         checks_turns=approval.checks_turns(common),
+        finds_untested=settings.finds_untested,
         notes=tuple(filter(None, notes)),
     )
 
@@ -66,7 +67,9 @@ def _propose_files(top: str) -> str:
     return shlex.join(re.sub(r"[][*?\\!#]", r"\\\g<0>", name) for name in names[:_MAX_PROPOSED_FILES])
 
 
-def save_answer(folder: str, answer: ProjectRecipe | None, *, check_turns: bool | None = None) -> list[str]:
+def save_answer(
+    folder: str, answer: ProjectRecipe | None, *, check_turns: bool | None = None, find_untested: bool | None = None
+) -> list[str]:
     """Store and approve the user's answer, or with None only that they declined. Raises SotError or OSError.
 
     Existing worktrees get the files that they lack. Returns warnings about what they still lack.
@@ -90,6 +93,8 @@ def save_answer(folder: str, answer: ProjectRecipe | None, *, check_turns: bool 
         is_first_setup = answer.setup.strip() and not before.current.setup
         if is_first_setup and any(map(setup_command.is_pending, worktrees.list_created_worktrees(top))):
             warnings.append("an existing worktree is set up when you end its agent and run it again")
+        if find_untested not in {None, before.finds_untested}:
+            git.read_output(top, "config", "--local", "--replace-all", project.UNTESTED_KEY, str(find_untested).lower())
         if check_turns is not None:
             approval.set_checks_turns(common, enabled=check_turns and bool(answer.check.strip()))
         for command in filter(None, (answer.check.strip(), answer.setup.strip(), answer.teardown.strip())):

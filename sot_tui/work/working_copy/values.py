@@ -28,5 +28,6 @@ class ProjectQuestion(NamedTuple):
     """A merge shows its check first, so only a check at a turn's end needs approval."""
     checks_turns: bool | None = None
     """Whether the check runs at each turn's end. None from an engine that cannot do that."""
+    finds_untested: bool | None = None
     notes: tuple[str, ...] = ()
     """What to know before accepting: warnings, where the proposal comes from, and what it leaves out."""
