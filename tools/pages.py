@@ -2,7 +2,7 @@
 """Generate the pages in docs/reference/ that come from tables in the code, so that the two never disagree.
 
 settings.md comes from sot_tui/base/config.py, keys.md from sot_tui/keys/table.py, and commands.md from each
-command's --help. In socket.md, only the table of window commands is generated.
+command's --help. In socket.md, only the tables of window commands are generated.
 
 tools/pages.py            write the pages
 tools/pages.py --check    write nothing; fail if a page is out of date
@@ -20,6 +20,7 @@ from pathlib import Path
 from sot_tui import cli, sotd
 from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.engine.client import COMMANDS
+from sot_tui.engine.command_types.command import AccessLevel
 from sot_tui.keys.settings import get_section_name_for_key_context
 from sot_tui.screens import actions
 
@@ -58,18 +59,12 @@ quiet_hours = "22:00-07:00"
 _KEYS_HEAD = """\
 # Keys
 
-`?` shows the keys of the screen you are on, `^p` (Ctrl+P) finds any action by its name. The last line of each screen
-shows as many of the available actions as fit, and you can click them. If a key cannot
-act right now, it tells you why.
-
-`F9` goes to the next agent who needs you, even while you type in a terminal. `F12` and `^]` leave a terminal. All three
-are [settings](settings.md).
+`?` shows the keys of the screen you are on, and `^p` (Ctrl+P) finds any action by its name. The keys that
+also work in a terminal, `F9`, `F12` and `^]`, are [settings](settings.md).
 
 ## Changing keys
 
-Name the action in the `[keys]` table of your [settings](settings.md). The tables below list the names, as does
-`sot-tui info --keys`.
-The help, the key line and the messages follow as soon as you save.
+Name the action in the `[keys]` table of your [settings](settings.md). The tables below list the names.
 
 ```toml
 [keys]                      # on every screen that has the action
@@ -198,14 +193,14 @@ def render_commands_page() -> str:
 
 
 def render_socket_page() -> str:
-    """Return docs/reference/socket.md with the current rows in its table of window commands."""
-    head, rows = "| Command | Access | Fields |\n|---|---|---|\n", ""
+    """Return docs/reference/socket.md with the current tables of window commands, one for each kind of access."""
+    tables = {access: f"| Command: {access.value} | Fields |\n|---|---|\n" for access in AccessLevel}
     for name, kind in sorted(COMMANDS.items()):
         sent = (field for field in fields(kind) if field.name != "asker")  # type: ignore[arg-type]
         names = ", ".join(f"`{field.name}`{'' if field.default is MISSING else '?'}" for field in sent)
-        rows += f"| `{name}` | {kind.spec.access.value} | {names} |\n"
-    before, after = (DOCS / "socket.md").read_text(encoding="utf-8").split(head)
-    return before + head + rows + re.sub(r"\A(\|.*\n)*", "", after)
+        tables[kind.spec.access] += f"| `{name}` | {names} |\n"
+    page = (DOCS / "socket.md").read_text(encoding="utf-8")
+    return re.sub(r"(?m)(^\| Command: .*\n(\|.*\n)*\n)+", "\n".join(tables.values()) + "\n", page)
 
 
 PAGES = {
