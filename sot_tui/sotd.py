@@ -163,12 +163,8 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
         case ["comm", *rest]:
             return _run_comm_subcommand(rest)
         case ["session-socket-path", *rest] if len(rest) <= 1:
-            write_stdout(
-                endpoints.socket_path_for_label(
-                    get_current_comm_home(), os.environ, (rest or [endpoints.DEFAULT_LABEL])[0]
-                )
-                + "\n"
-            )
+            label = rest[0] if rest else endpoints.DEFAULT_LABEL
+            write_stdout(f"{endpoints.socket_path_for_label(get_current_comm_home(), os.environ, label)}\n")
             return 0
         case ["stop" | "restart" | "moved", *_]:
             return _run_stop_restart_or_moved_command(args)
@@ -291,11 +287,8 @@ def _print_routes_for_machine(extra: list[str], values: dict[str, str]) -> int:
     if hosts is None:
         raise SotError("there is no hosts.toml, so no plan")
     own_endpoint = f"unix:{endpoints.local_socket_path(home, os.environ)}"
-    write_stdout(
-        "".join(
-            f"{line}\n" for line in topology.format_routes(hosts, host, topology.default_runtime_dir(), own_endpoint)
-        )
-    )
+    routes = topology.format_routes(hosts, host, topology.default_runtime_dir(), own_endpoint)
+    write_stdout("".join(f"{line}\n" for line in routes))
     return 0
 
 

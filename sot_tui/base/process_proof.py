@@ -214,14 +214,7 @@ def build_record_for_this_process(procs: ProcessInfoProvider, *, fresh_reads: bo
 @lru_cache(maxsize=8)
 def _build_process_record(name: str, machine: str, boot: str, namespace: str, pid: int, start: str) -> ProcessRecord:
     label = name.split(".", 1)[0].strip().lower()
-    return ProcessRecord(
-        _sanitize_record_field(label),
-        _sanitize_record_field(machine),
-        _sanitize_record_field(boot),
-        _sanitize_record_field(namespace),
-        str(pid),
-        _sanitize_record_field(start),
-    )
+    return ProcessRecord(*map(_sanitize_record_field, (label, machine, boot, namespace, str(pid), start)))
 
 
 def parse_process_record(data: bytes) -> ProcessRecord | None:

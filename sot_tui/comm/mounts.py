@@ -66,18 +66,10 @@ def parse_mountinfo(text: bytes) -> tuple[Mount, ...]:
         fields, rest = head.split(b" "), tail.split(b" ")
         if not separator or len(fields) < 6 or len(rest) < 3:
             continue
-        options = _unescape_mountinfo_field(fields[5]).split(",") + _unescape_mountinfo_field(rest[2]).split(",")
-        mounts.append(
-            Mount(
-                _unescape_mountinfo_field(fields[0]),
-                _unescape_mountinfo_field(fields[1]),
-                _unescape_mountinfo_field(fields[4]),
-                _unescape_mountinfo_field(rest[0]),
-                _unescape_mountinfo_field(rest[1]),
-                frozenset(options),
-                _unescape_mountinfo_field(fields[2]),
-            )
-        )
+        number, parent, device, _, point, options = map(_unescape_mountinfo_field, fields[:6])
+        fs_type, source, fs_options = map(_unescape_mountinfo_field, rest[:3])
+        all_options = frozenset(f"{options},{fs_options}".split(","))
+        mounts.append(Mount(number, parent, point, fs_type, source, all_options, device))
     return tuple(mounts)
 
 

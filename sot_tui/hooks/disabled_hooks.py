@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import config, user_input
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -75,10 +76,4 @@ def _find_keys_that_disable_hooks(home: CommHome, path: str, switches: tuple[tup
             if path.endswith(".toml")
             else settings.read_effective_settings(home, path)
         )
-    return [key for key, value in switches if _get_value_by_dotted_key(contents, key) == value]
-
-
-def _get_value_by_dotted_key(contents: object, key: str) -> object:
-    for part in key.split("."):
-        contents = contents.get(part) if isinstance(contents, dict) else None
-    return contents
+    return [key for key, value in switches if get_nested_value(contents, *key.split(".")) == value]

@@ -96,7 +96,10 @@ def _with_hook_entries_installed(settings: Settings, entries: Iterable[HookSpec]
         return None
 
     events = _replace_our_hook_handlers(settings, keep_handler_if_wanted)
-    return {**settings, "hooks": _append_hook_handlers_to_events(events, remaining)}
+    for entry, handler in remaining.items():
+        group = {"matcher": entry.matcher} if entry.matcher else {}
+        events.setdefault(entry.event, []).append({**group, "hooks": [handler]})
+    return {**settings, "hooks": events}
 
 
 def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Settings:
@@ -120,22 +123,12 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
 
 def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
     """Return the required entries that are absent from the settings or differ from what an install would write."""
-    remaining = {
-        entry: _build_hook_handler(entry, agent, program)
-        for entry in required_hook_entries(settings, agent, notify=notify)
-    }
-
-    def mark_entry_as_present(event: str, matcher: str, handler: Settings) -> Settings:
-        for entry in [
-            entry
-            for entry, expected in remaining.items()
-            if (entry.event, entry.matcher, expected) == (event, matcher, handler)
-        ]:
-            del remaining[entry]
-        return handler
-
-    _replace_our_hook_handlers(settings, mark_entry_as_present)
-    return list(remaining)
+    required, present = required_hook_entries(settings, agent, notify=notify), _list_hook_handlers(settings)
+    return [
+        entry
+        for entry in dict.fromkeys(required)
+        if (entry.event, entry.matcher, _build_hook_handler(entry, agent, program)) not in present
+    ]
 
 
 def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
@@ -145,18 +138,13 @@ def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify
         entry._replace(words=older.get(entry.words, entry.words))
         for entry in list_hook_entries_to_install(settings, agent, notify=notify)
     ]
-    present: set[tuple[str, str]] = set()
-    _replace_our_hook_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))
+    present = {(event, handler["command"]) for event, _, handler in _list_hook_handlers(settings)}
     return present >= {(entry.event, f"{program} {entry.verb} {entry.words}") for entry in old_entries if entry.words}
 
 
 def build_settings_from_hook_entries(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
     """Build an agent's settings that contain only the given hooks, written as an install would write them."""
-    return {
-        "hooks": _append_hook_handlers_to_events(
-            {}, {entry: _build_hook_handler(entry, agent, program) for entry in entries}
-        )
-    }
+    return _with_hook_entries_installed({}, entries, agent, program)
 
 
 def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpec, str, str]]:
@@ -166,8 +154,7 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
     """
     older = dict(WITH_HOOKS[agent].newer_hooks)
     matches: list[tuple[HookSpec, str, str]] = []
-
-    def collect_installed_entries(event: str, _: str, handler: Settings) -> Settings:
+    for event, _, handler in _list_hook_handlers(settings):
         program, _, arguments = handler["command"].rpartition(_GUARD_SEPARATOR)[2].rpartition(f" {HOOK} ")
         matches.extend(
             (entry, program, handler["command"])
@@ -176,9 +163,6 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
             and entry.event == event
             and arguments.removesuffix(_NOTIFY_SUFFIX) in {entry.words, older.get(entry.words)}
         )
-        return handler
-
-    _replace_our_hook_handlers(settings, collect_installed_entries)
     return matches
 
 
@@ -188,15 +172,6 @@ def build_hook_command(entry: HookSpec, program: str) -> str:
     The command prints nothing if sot-tui's executable is missing.
     """
     return f"test -x {program}{_GUARD_SEPARATOR}{program} {entry.verb} {entry.words}"
-
-
-def _append_hook_handlers_to_events(
-    events: dict[str, list[Any]], handlers: dict[HookSpec, Settings]
-) -> dict[str, list[Any]]:
-    for entry, handler in handlers.items():
-        group = {"matcher": entry.matcher} if entry.matcher else {}
-        events.setdefault(entry.event, []).append({**group, "hooks": [handler]})
-    return events
 
 
 def has_push_notification_hook(settings: Settings, event: str) -> bool:
@@ -213,18 +188,13 @@ def _find_push_notifier_for_each_event(settings: Settings) -> dict[str, str]:
     If both send one, the other program is returned.
     """
     owners: dict[str, str] = {}
-
-    def record_push_notifier(event: str, _: str, handler: Any) -> Any:
+    for event, _, handler in _list_hook_handlers(settings, is_ours=lambda _: True):
         command = handler.get("command") if isinstance(handler, dict) else None
-        if _parse_handler_subcommand(handler) == NOTIFY or (
-            _parse_handler_subcommand(handler) and str(command).endswith(_NOTIFY_SUFFIX)
-        ):
+        verb = _parse_handler_subcommand(handler)
+        if verb == NOTIFY or (verb and str(command).endswith(_NOTIFY_SUFFIX)):
             owners.setdefault(event, NAME)
         elif isinstance(command, str) and _NOTIFY_COMMAND.search(command) and "--dry-run" not in command:
             owners[event] = _OTHER_PROGRAM
-        return handler
-
-    _replace_our_hook_handlers(settings, record_push_notifier, is_ours=lambda _: True)
     return owners
 
 
@@ -241,6 +211,13 @@ def _without_notify_option(handler: Settings) -> Settings:
         return handler
     (plain,) = (entry for entry in DEFAULT.hooks if entry.event == "Stop")
     return {**handler, "command": command.removesuffix(_NOTIFY_SUFFIX), "timeout": plain.timeout_s}
+
+
+def _list_hook_handlers(settings: Settings, is_ours: Any = None) -> list[tuple[str, str, Any]]:
+    """Return the event, matcher and handler of each sot-tui hook. Raises RefusedError for malformed settings."""
+    handlers: list[tuple[str, str, Any]] = []
+    _replace_our_hook_handlers(settings, lambda *item: handlers.append(item), is_ours)
+    return handlers
 
 
 def _replace_our_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:

@@ -142,7 +142,7 @@ def _select_command_line_plugins(
         _SKILLS_PLUGIN: not (loads_user_settings and os.path.exists(f"{agent_folder}/skills/{_SKILL}/SKILL.md")),
         installed_hooks.get_hooks_plugin_name(table): _must_pass_hooks_as_plugin(home, table, environ)
         and not (
-            _can_run_hooks_from_settings(home, table, environ)
+            not installed_hooks.are_only_plugin_hooks_allowed(home, table, environ)
             and installed_hooks.find_installed_hook_commands(
                 home, table, environ, folder, _get_enabled_settings_sources(table)
             )
@@ -154,14 +154,8 @@ def _select_command_line_plugins(
 
 def _must_pass_hooks_as_plugin(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     option = start_options.get_hook_loading_options(table).settings
-    return (
-        not option or _has_command_line_option(table, option) or not _can_run_hooks_from_settings(home, table, environ)
-    )
-
-
-def _can_run_hooks_from_settings(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
-    """Return whether the agent is allowed to run hooks from settings files."""
-    return not installed_hooks.are_only_plugin_hooks_allowed(home, table, environ)
+    has_no_free_option = not option or _has_command_line_option(table, option)
+    return has_no_free_option or installed_hooks.are_only_plugin_hooks_allowed(home, table, environ)
 
 
 def _select_hooks_to_pass_as_arguments(
@@ -171,12 +165,8 @@ def _select_hooks_to_pass_as_arguments(
 
     A hook that is already installed with a different command is left out, because both copies would run.
     """
-    installed, executable = (
-        installed_hooks.find_installed_hook_commands(
-            home, table, environ, folder, _get_enabled_settings_sources(table)
-        ),
-        settings.get_shell_quoted_executable_path(environ),
-    )
+    sources, executable = _get_enabled_settings_sources(table), settings.get_shell_quoted_executable_path(environ)
+    installed = installed_hooks.find_installed_hook_commands(home, table, environ, folder, sources)
     return [
         entry
         for entry in start_options.list_hooks_supported_by_version(

@@ -22,17 +22,10 @@ PREFIX = "operator-"
 def is_operator_handle(home: CommHome, handle: str) -> bool:
     """Return whether an address belongs to a human user rather than an agent. Raises UnreadableError."""
     try:
-        slots = [
-            name
-            for name in home.disk.listdir(home.session_identity_files_folder)
-            if name.startswith(PREFIX) and name.endswith(".txt") and "__" not in name
-        ]
-        claims = [
-            parse_self_file(
-                read_first_bytes(home.disk, f"{home.session_identity_files_folder}/{name}", MAX_SELF_FILE_BYTES)
-            )
-            for name in slots
-        ]
+        folder = home.session_identity_files_folder
+        names = (name for name in home.disk.listdir(folder) if name.startswith(PREFIX) and name.endswith(".txt"))
+        slots = (f"{folder}/{name}" for name in names if "__" not in name)
+        claims = [parse_self_file(read_first_bytes(home.disk, slot, MAX_SELF_FILE_BYTES)) for slot in slots]
     except FileNotFoundError:
         return False
     except (OSError, ValueError) as error:

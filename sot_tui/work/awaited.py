@@ -17,7 +17,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import changes, git
 from sot_tui.work.branches import landed, refs, start_point
 from sot_tui.work.merge import records
-from sot_tui.work.pulls import matching, server_merges
+from sot_tui.work.pulls import matching, tracking
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ class AwaitedWorkReader:
         if self._work.is_pushed and not self._work.is_merged and now >= self._fetch_due:
             self._fetch_due = now + FETCH_SECS
             with suppress(SotError):
-                server_merges.record_merged_pull_requests(self._home, [self._folder])
+                tracking.record_merged_pull_requests(self._home, [self._folder])
                 start_point.choose_start_point(self._work.repository, self._work.base)  # fetches it
             self._snapshot = None
         if not os.path.lexists(f"{self._folder}/.git"):

@@ -15,7 +15,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.agents.doors import mail_signals
 from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, inferred_sessions, seen_turns, tmux_panes
-from sot_tui.agents.sessions.background_commands import BackgroundCommandFinder
+from sot_tui.agents.sessions.claude_files import BackgroundCommandFinder
 from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, REVIEW_COPIES, CachedFileReader
@@ -192,10 +192,8 @@ class SessionScanner:
         channel = BY_SIGNAL_FILE if has_signal_file else session.door
         if session.attach:  # its terminal is hidden, and its environment is its parent's
             return session._replace(row=row, door=channel)
-        location, tmux_pane = (
-            "" if row else terminal,
-            self._find_tmux_pane(socket, pane) if socket and pane and not row else None,
-        )
+        location = "" if row else terminal
+        tmux_pane = self._find_tmux_pane(socket, pane) if socket and pane and not row else None
         if tmux_pane is None:
             socket = ""
         elif tmux_pane.terminal == terminal:

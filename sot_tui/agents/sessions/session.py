@@ -118,7 +118,9 @@ class CachedFileReader:
             status = self._disk.stat_following_links(path)
             version = (status.st_ino, status.st_size, status.st_mtime_ns)
             if cached is None or cached[0] != version:
-                parsed = parse(self._read_bytes(path, max(0, status.st_size - READ_BYTES) if end else 0))
+                offset = max(0, status.st_size - READ_BYTES) if end else 0
+                with self._disk.opened(path, os.O_RDONLY) as descriptor:
+                    parsed = parse(self._disk.read_at(descriptor, READ_BYTES, offset))
                 cached = (version, parsed if parsed or cached is None else cached[1])
         except (OSError, ValueError):
             return parse(b"")
@@ -133,13 +135,6 @@ class CachedFileReader:
         """
         cached = self._current.get((path, False))
         return parse_timestamp(cached[0][2], 10**9) if cached else 0.0
-
-    def _read_bytes(self, path: str, offset: int) -> bytes:
-        descriptor = self._disk.open(path, os.O_RDONLY)
-        try:
-            return self._disk.read_at(descriptor, READ_BYTES, offset)
-        finally:
-            self._disk.close(descriptor)
 
 
 def parse_json_object(data: bytes) -> dict[str, Any]:

@@ -18,7 +18,7 @@ from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.work import discard_worktree, git, project, remove_worktree, worktree_journal, worktrees
-from sot_tui.work.pulls import server_merges
+from sot_tui.work.pulls import tracking
 from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ def main(argv: list[str]) -> int:
         for tree in repo.linked
         if worktrees.worktree_name_from_path(tree.path, repo.project_path) not in unfinished
     ]
-    server_merges.record_merged_pull_requests(home, [tree.path for tree in repo.linked])
+    tracking.record_merged_pull_requests(home, [tree.path for tree in repo.linked])
     states = [remove_worktree.read_worktree_state_for_removal(repo, tree, snapshot, home.clock.now()) for tree in trees]
     states = ended_agents.exclude_from_live_agents(states, ended_agents.find_addresses_of_ended_agents(home))
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK

@@ -15,7 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
 from sot_tui.work import checkout as checkouts, gh, git, project, worktrees
 from sot_tui.work.merge import plan as merge_plans
-from sot_tui.work.pulls import description, matching, push, remotes, server_merges
+from sot_tui.work.pulls import description, matching, push, remotes, tracking
 from sot_tui.work.pulls.description import ConversationSummary, PullRequestText
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
@@ -137,8 +137,8 @@ def plan_clean_up_after_merge(
         return plan
     plan = plan._replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
     if plan.project_remote:
-        server_merges.fetch_base_branch(plan.checkout.top, plan.project_remote, plan.base)
-    server_merges.record_github_merge_in_ref(plan.checkout, pull)
+        tracking.fetch_base_branch(plan.checkout.top, plan.project_remote, plan.base)
+    tracking.record_github_merge_in_ref(plan.checkout, pull)
     removal = _plan_local_merge(home, plan, occupants, clean=True)
     if removal.commit_subjects or removal.commits.reverted:
         problem = f"{removal.target} does not hold the work of #{pull.number}"

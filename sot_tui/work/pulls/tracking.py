@@ -2,6 +2,10 @@
 
 Automatic requests for one repository are at least a minute apart, whichever process sends them: the time is written
 under a lock before GitHub is contacted. A lookup for something that the user asked for is sent at once.
+
+Merges made on GitHub are recorded, so that a branch counts as merged even if GitHub merged different content. The
+content differs when a reviewer's suggestion or a conflict resolution was added on GitHub. As for any other merge,
+`branches.landed` decides whether the base branch still contains the work.
 """
 
 from __future__ import annotations
@@ -13,11 +17,12 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.github.cache import CachedRepositoryPullRequests, FolderPullRequestLink, PullRequestCache
 from sot_tui.github.values import MERGED, NO_PULL_REQUEST, GitHubRepository, PullRequestStatus
-from sot_tui.work import gh
+from sot_tui.work import checkout as checkouts, gh, git
+from sot_tui.work.branches.landed import SERVER_MERGE_REFS
 from sot_tui.work.pulls import matching, query, remotes
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Collection, Iterable, Mapping
 
     from sot_tui.comm.home import CommHome
     from sot_tui.github.cache import PullRequestCacheContents
@@ -28,6 +33,7 @@ POLL_INTERVAL_S, RATE_LIMITED_INTERVAL_S = 60, 900
 _MAX_UNLINKED_PULLS = 100
 _BACK_OFF = ((0.05, RATE_LIMITED_INTERVAL_S), (0.2, 300))
 """Longer intervals for when less than a share of the allowance is left. The agents' own gh needs it too."""
+_FETCH_TIMEOUT_S = 120
 
 
 def _choose_poll_interval(cached: CachedRepositoryPullRequests) -> int:
@@ -258,3 +264,36 @@ def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None
     has_news = not set(pull.feedback) <= set(previous.feedback)
     handled = tuple(item for item in previous.handled if item in pull.feedback)
     return pull._replace(handled=handled, feedback_at=now if has_news else previous.feedback_at)
+
+
+def record_github_merge_in_ref(checkout: Checkout, pull: PullRequest) -> None:
+    """Record that the checkout's commits were merged on GitHub through the pull request `pull`.
+
+    The record is a git ref that is named after the merge commit and points at the checkout's head.
+    """
+    if pull.merge_commit.isalnum():
+        git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
+
+
+def fetch_base_branch(folder: str, remote: str, base: str) -> None:
+    """Update the remote-tracking branch of a pull request's base, if the remote can be reached."""
+    refspec = f"+refs/heads/{base}:refs/remotes/{remote}/{base}"
+    options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no")
+    git.run(folder, "fetch", *options, "--", remote, refspec, timeout=_FETCH_TIMEOUT_S, detached=True)
+
+
+def record_merged_pull_requests(home: CommHome, folders: Iterable[str]) -> None:
+    """Record the merged pull requests of one clone's worktrees, with at most one request to GitHub."""
+    tracker, pushed = PullRequestTracker(home), []
+    for folder in folders if gh.is_gh_installed() else ():
+        with suppress(SotError):
+            if matching.fingerprint_pushed_state_of_branch(checkout := checkouts.find_checkout(folder)):
+                pushed.append(checkout)
+    if unknown := [
+        item for item in pushed if not ((pull := tracker.find_cached_pull_request(item).pull) and pull.state == MERGED)
+    ]:
+        with suppress(SotError, OSError):
+            tracker.poll_repository(unknown[0].common, unknown)
+    for checkout in pushed:
+        if (pull := tracker.find_cached_pull_request(checkout).pull) and pull.state == MERGED:
+            record_github_merge_in_ref(checkout, pull)
