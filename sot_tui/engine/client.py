@@ -7,7 +7,7 @@ a result and not an exception. Everything in `engine/command_types/` is exported
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar
 
 from sot_tui.engine.command_types.checks import *  # noqa: F403
 from sot_tui.engine.command_types.command import *  # noqa: F403
@@ -38,60 +38,17 @@ from sot_tui.engine.rows.terminal_values import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
+    from sot_tui.engine.rows.capsule_client import CapsuleClient
     from sot_tui.fleet.values import Fleet
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import ScreenSnapshot
 
-_T = TypeVar("_T")
-
-
-class TerminalViewer(Protocol):
+    TerminalViewer: TypeAlias = CapsuleClient
     """A live view of an agent's terminal: its screen and input. Requests raise once the terminal is gone."""
 
-    @property
-    def close_reason(self) -> str:
-        """Return why the connection was closed; empty while it is open."""
-        ...
-
-    async def fetch_screen_snapshot(self) -> TerminalSnapshot: ...
-
-    async def read_scrollback(self, start: int, count: int) -> ScrollbackPage:
-        """Return `count` lines of the scrollback, beginning at `start`."""
-        ...
-
-    def on_changed(self, changed: Callable[[], None]) -> None:
-        """Register a callback for when the terminal's screen has changed since the last snapshot was fetched."""
-        ...
-
-    def on_copied(self, copied: Callable[[str], None]) -> None:
-        """Register a callback that receives each string that the program in the terminal copies to the clipboard."""
-        ...
-
-    def on_closed(self, closed: Callable[[], None]) -> None:
-        """Register a callback for when the connection to the agent's terminal ends."""
-        ...
-
-    async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
-        """Send keystrokes to the agent's terminal. Return an error message, or "" on success."""
-        ...
-
-    async def send_mouse_event(self, mouse: MouseInput) -> str:
-        """Send a mouse event to the agent's terminal. Return an error message, or "" on success."""
-        ...
-
-    async def paste(self, text: str) -> str:
-        """Paste text of any length into the agent's terminal. Return an error message, or "" on success."""
-        ...
-
-    async def resize(self, columns: int, lines: int, who: str = "") -> str:
-        """Resize the agent's terminal. Return an error message, or "" on success."""
-        ...
-
-    async def close(self) -> None:
-        """Disconnect from the terminal; its agent keeps running."""
-        ...
+_T = TypeVar("_T")
 
 
 @frozen

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack, contextmanager
-from functools import cached_property, partial
+from functools import cached_property
 from inspect import iscoroutinefunction
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, TypeVar, cast
@@ -156,7 +156,7 @@ class EngineCore:
 
     async def run_in_thread(self, executor: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a blocking function in the worker thread named `executor`, and return its result."""
-        return await self.executors[executor].run(partial(function, *args, **kwargs))
+        return await self.executors[executor].run(function, *args, **kwargs)
 
     async def run_registry_write(self, description: str, function: Callable[[], T]) -> T:
         """Run a registry write in a worker thread.

@@ -167,8 +167,7 @@ async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float =
 async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
     """Wait until the control socket is listening. Return the error, or "" on success or after a signal."""
     changed = asyncio.Event()
-    unsubscribe = engine.subscribe_to_changes(changed.set)
-    try:
+    with engine.core.listening(changed.set):
         while not stop.is_set():
             changed.clear()
             if engine.server is not None and engine.server.ready.is_set():
@@ -177,8 +176,6 @@ async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
                 if failure.duty == "socket":
                     return engine.get_last_service_error(failure.duty) or failure.sentence
             await wait_for_any_event(changed, stop, engine.serving)
-    finally:
-        unsubscribe()
     return ""
 
 

@@ -25,7 +25,7 @@ T = TypeVar("T")
 class ThreadRunner(Protocol):
     """An async callable that runs a blocking function in a thread."""
 
-    async def __call__(self, function: Callable[[], T], /) -> T:
+    async def __call__(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` in a thread and return its result, or raise its exception."""
 
 
@@ -39,9 +39,9 @@ class SingleThreadExecutor:
         self._thread = threading.Thread(target=_run_queued_jobs, args=(self._work,), name=f"sot-{name}", daemon=True)
         self._thread.start()
 
-    async def run(self, function: Callable[[], T]) -> T:
+    async def run(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Queue `function` on the thread and return its result, or raise its exception."""
-        work, future = _make_thread_job(function, _do_nothing)
+        work, future = _make_thread_job(partial(function, *args, **kwargs), _do_nothing)
         self._work.put(work)
         return await future
 

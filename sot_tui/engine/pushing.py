@@ -153,14 +153,14 @@ class PushService:
             has_buttons=self._is_event_answerable_by_phone, is_checked=self._is_turn_checked
         )
         serving = server.NotifyServer(channel, log_if_error, cancel=served.cancel, drain_secs=DRAIN_SECS)
-        work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
+        work = asyncio.ensure_future(self._server_thread.run(serving.serve, listening.listener))
         try:
             self._log_status_if_changed(f"the hooks' pushes are taken at {self._path}")
             error = await self._wait_for_hook_server_exit(work, listening, mark_healthy)
         finally:
             serving.stop()
             await asyncio.wait({work}, timeout=DRAIN_SECS + 1)
-            await self._disk.run(partial(server.close_notify_socket, self._home, listening))
+            await self._disk.run(server.close_notify_socket, self._home, listening)
         raise UnreadableError(error or f"the socket {self._path} was taken away")
 
     async def _wait_for_hook_server_exit(
@@ -168,7 +168,7 @@ class PushService:
     ) -> str:
         """Wait until the hook server stops or its socket file is gone. Return the server's error, if any."""
         while not work.done():
-            if not await self._disk.run(partial(server.is_socket_file_unchanged, self._home, listening)):
+            if not await self._disk.run(server.is_socket_file_unchanged, self._home, listening):
                 return ""
             mark_healthy()
             await asyncio.wait({work}, timeout=SOCKET_CHECK_SECS)
@@ -186,7 +186,7 @@ class PushService:
                 with suppress(
                     server.NotifySocketOpenError
                 ):  # the engine stopped during the bind, so close the socket here
-                    await self._disk.run(partial(server.close_notify_socket, self._home, await binding))
+                    await self._disk.run(server.close_notify_socket, self._home, await binding)
                 raise
             except server.NotifySocketInUse as taken:
                 self._log_status_if_changed(
@@ -259,7 +259,7 @@ class PushService:
                 self.switched.set()
             for message in await self._push_thread.run(self._load_push_queue_state):
                 self._log_push(message, False)
-            await self._push_thread.run(partial(self._queue_new_pushes, self._fleet()))
+            await self._push_thread.run(self._queue_new_pushes, self._fleet())
             while (warning := await self._send_push_shielded_from_cancel(self._send_next_push)) is not None:
                 if warning:
                     self._log_push(warning, False)

@@ -18,13 +18,13 @@ from sot_tui.engine import event_log, mail_commands, notifications, on_change, r
 from sot_tui.engine.answers import away, commands as door_commands, identical, services as door_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
-from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable, TerminalViewer
+from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions import prompt_intake, waiting_prompts
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
 from sot_tui.engine.event_log import RefusalLogRateLimiter
 from sot_tui.engine.features import SERVICES
-from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed, ServiceRecovered
+from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.history import service as history_commands
@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from types import TracebackType
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import TerminalViewer
     from sot_tui.engine.control.links import HubLink
     from sot_tui.engine.control.server import ControlServer
     from sot_tui.engine.rows.row_manager import RowManager
@@ -190,7 +191,7 @@ class Engine:
             self._services.stop_all()
             await self._group.__aexit__(None, None, None)
             if self.fleet.stance is EngineRole.HOST:
-                self.core.apply_event(LogOnlyEvent(EventTopic.ENGINE, "stopped"))
+                self.core.log_event(EventTopic.ENGINE, "stopped")
                 with suppress(SotError):  # there is nowhere left to report it
                     await self._write_event_log()
             await self.core.close()
@@ -220,7 +221,7 @@ class Engine:
     def log_refused_caller(self, action: str, origin: CommandOrigin, reason: str) -> None:
         """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
         if line := self._refusals.build_refusal_log_line(action, origin, reason, self._home.clock.monotonic()):
-            self.core.apply_event(LogOnlyEvent(*line))
+            self.core.log_event(*line)
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
@@ -289,9 +290,7 @@ class Engine:
     async def _write_event_log(self) -> None:
         lines = self.core.event_buffer.get_unwritten_lines()
         if lines:
-            await self.core.run_in_thread(
-                "log", lambda: event_log.append_to_event_log(self._home, self._environ, lines)
-            )
+            await self.core.run_in_thread("log", event_log.append_to_event_log, self._home, self._environ, lines)
             self.core.event_buffer.mark_lines_written_to_file(lines[-1].number)
 
     # -- services ------------------------------------------------------------------------------------------------------
@@ -348,12 +347,12 @@ class Engine:
             site,
             rows,
             self,
-            lambda message, good: self.core.apply_event(LogOnlyEvent(EventTopic.WIRE, message, good)),
+            lambda message, good: self.core.log_event(EventTopic.WIRE, message, good),
             why_not_user=self._why_not_user,
             on_window_count=self._set_open_dashboard_count,
             link=lambda: LinkStatus() if self._link is None else self._link.status(),
             own_window=about.format_dashboard_client_name(self._home.procs.pid()) if self._window else "",
-            show_notice=lambda message: self.core.apply_event(LogOnlyEvent(EventTopic.NOTICE, message)),
+            show_notice=lambda message: self.core.log_event(EventTopic.NOTICE, message),
         )
         self.server = server
 
@@ -382,7 +381,7 @@ class Engine:
                 self._home,
                 self._environ,
                 self.fleet.host,
-                lambda message, good: self.core.apply_event(LogOnlyEvent(EventTopic.WIRE, message, good)),
+                lambda message, good: self.core.log_event(EventTopic.WIRE, message, good),
                 lambda message: self.core.apply_event(ServiceFailed("link", message, self._home.clock.now())),
             )
         await self._link.maintain_link(mark_healthy)

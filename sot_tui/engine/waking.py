@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import re
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog, conversations, terminal_status
@@ -132,9 +131,7 @@ class WakeService:
         try:
             while True:
                 self.check_all_terminals_for_mail(
-                    await self._blocking(partial(self._read_mailbox_fingerprints, tuple(self._empty)))
-                    if self._empty
-                    else {}
+                    await self._blocking(self._read_mailbox_fingerprints, tuple(self._empty)) if self._empty else {}
                 )
                 await self._save_reasons_for_not_waking()
                 mark_healthy()
@@ -210,8 +207,8 @@ class WakeService:
         row = claimants[0]
         is_first = self._is_recently_discovered_agent(row)
         # Read the signature first, so that a line that arrives in between is counted at the next tick.
-        signature = await self._blocking(partial(inbox.read_inbox_and_cursor_fingerprint, self._home, handle))
-        counted = await self._blocking(partial(inbox.count_unread, self._home, handle))
+        signature = await self._blocking(inbox.read_inbox_and_cursor_fingerprint, self._home, handle)
+        counted = await self._blocking(inbox.count_unread, self._home, handle)
         if not isinstance(counted, inbox.UnreadCount):
             self._set_reason_for_not_waking(
                 handle, BUSY if isinstance(counted, inbox.InboxBusy) else f"its mail is not counted: {counted.why}"
@@ -230,9 +227,7 @@ class WakeService:
             self._set_reason_for_not_waking(handle, blocker)
             return
         session = self._find_session_to_notify_of_mail(handle, counted)
-        if session and not await self._blocking(
-            partial(marks.has_mail_since_last_notice, self._home, session, counted)
-        ):
+        if session and not await self._blocking(marks.has_mail_since_last_notice, self._home, session, counted):
             self._last_wakes[handle] = LastWakeRecord(
                 counted.newest, self._monotonic_now()
             )  # already notified: only the reminder is left
@@ -282,7 +277,7 @@ class WakeService:
 
         Returns why the attempt stopped early, or "" if everything was sent.
         """
-        facts = await self._blocking(partial(self._read_wake_policy_inputs, row, handle))
+        facts = await self._blocking(self._read_wake_policy_inputs, row, handle)
         if isinstance(facts, str):
             return facts
         typist = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
@@ -310,16 +305,14 @@ class WakeService:
 
         Returns the range of inbox lines that hold that mail, or None if nothing was typed.
         """
-        recounted = await self._blocking(partial(inbox.count_unread, self._home, handle))
-        facts = await self._blocking(partial(self._read_wake_policy_inputs, row, handle))
+        recounted = await self._blocking(inbox.count_unread, self._home, handle)
+        facts = await self._blocking(self._read_wake_policy_inputs, row, handle)
         if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread or isinstance(facts, str):
             return None
         if policy.why_typing_is_forbidden(facts):
             return None
         session = self._find_session_to_notify_of_mail(handle, recounted)
-        if session and not await self._blocking(
-            partial(marks.try_claim_unread_mail_notice, self._home, session, recounted)
-        ):
+        if session and not await self._blocking(marks.try_claim_unread_mail_notice, self._home, session, recounted):
             return None
         span = AnnouncedInboxRange(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
@@ -329,7 +322,7 @@ class WakeService:
         if error:
             typist.roll_back_unperformed_step()
             if session:
-                await self._blocking(partial(marks.forget_last_mail_notice, self._home, session))
+                await self._blocking(marks.forget_last_mail_notice, self._home, session)
             if previous is None:
                 del self._last_wakes[handle]
             else:
@@ -460,7 +453,7 @@ class WakeService:
         self._last_saved = (dict(self._reasons), now)
         try:
             await self._blocking(
-                partial(wake_reasons.write_mail_notice_failures, self._home, self._environ, self._last_saved[0])
+                wake_reasons.write_mail_notice_failures, self._home, self._environ, self._last_saved[0]
             )
         except UnreadableError as error:
             self._log(error.message, False)

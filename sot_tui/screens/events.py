@@ -49,7 +49,7 @@ class EventsScreen(BaseScreen[None]):
     def compose(self) -> ComposeResult:
         yield show.SanitizedTextWidget(id="events-title")
         yield StuckLockBanner(self.window_state)
-        yield FilterLine("events", id="filter")
+        yield FilterLine("events")
         yield LineList(self._paint_event, id="events")
         yield show.SanitizedTextWidget(id="events-detail")
         yield StatusMessageLine(self.window_state)

@@ -7,6 +7,8 @@ whatever its background. The monochrome theme uses only bold, dim and reverse, a
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from textual.color import Color
 from textual.theme import Theme
 
@@ -101,20 +103,10 @@ _ANSI = Theme(
         "scrollbar-background": "ansi_default",
     },
 )
-_MONO = Theme(
+_MONO = replace(
+    _ANSI,
     name=MONO,
-    ansi=True,
-    primary="ansi_default",
-    secondary="ansi_default",
-    accent="ansi_default",
-    warning="ansi_default",
-    error="ansi_default",
-    success="ansi_default",
-    foreground="ansi_default",
-    background="ansi_default",
-    surface="ansi_default",
-    panel="ansi_default",
-    boost="ansi_default",
+    **dict.fromkeys(("primary", "secondary", "accent", "warning", "error", "success"), "ansi_default"),  # type: ignore[arg-type]
     variables=dict.fromkeys(
         (
             *_NAMES,

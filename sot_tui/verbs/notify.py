@@ -14,7 +14,7 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import event as events, hook, settings
-from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write_stdout
+from sot_tui.verbs.shared.console import print_stderr, report_failure, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
     from sot_tui.notify.socket_lines import NotifyRequestFrame
@@ -205,13 +205,13 @@ def _send_test_push(home: CommHome) -> int:
     target = settings.read_push_target(home, os.environ)
     print_stderr(*(f"sot-tui notify: {warning}" for warning in settings.find_push_config_warnings(home, os.environ)))
     if settings.are_pushes_disabled(os.environ):
-        print_stderr("sot-tui notify: notifications are turned off; unset STEWARD_NTFY_DISABLED to turn them on")
-        return ExitCode.FAILED
+        return report_failure(
+            "sot-tui notify: notifications are turned off; unset STEWARD_NTFY_DISABLED to turn them on"
+        )
     if target is None:
-        print_stderr(
+        return report_failure(
             "sot-tui notify: no ntfy URL configured: set STEWARD_NTFY_URL, or STEWARD_NTFY_URL_FILE to a file with it"
         )
-        return ExitCode.FAILED
     from sot_tui.notify import sample_push, sender  # noqa: PLC0415  (a hook does not need it)
 
     sent, logged, limited = sample_push.send_test_push(home, os.environ, target)

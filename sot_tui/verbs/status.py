@@ -119,10 +119,9 @@ def _update_terminal_status(home: CommHome, handle: str, verb: StatusSubcommand,
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE: {names.format_invalid_handle_error(handle)}")
         return ExitCode.USAGE
     if ancestry.read_parent_program_name(home, home.procs.pid()) != "sotd":
-        print_stderr(
+        return report_failure(
             "comm-status.sh: SOT_COMM_ROW_HANDLE is taken only from a process whose parent is sotd; stamp discarded"
         )
-        return ExitCode.FAILED
     return _write_status_to_registry(home, handle, None, verb, text)
 
 

@@ -107,9 +107,9 @@ class ReviewerService:
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Start the reviews that are due, until cancelled."""
         core = self._core
-        core.update_fleet(reviews=await self._in_thread(partial(reviews.read_reviews, core.home, core.environ)))
+        core.update_fleet(reviews=await self._in_thread(reviews.read_reviews, core.home, core.environ))
         if core.fleet.reviews:  # a power failure leaves copies behind
-            await self._in_thread(partial(shutil.rmtree, self._scratch, ignore_errors=True))
+            await self._in_thread(shutil.rmtree, self._scratch, ignore_errors=True)
         stop_listening = core.subscribe_to_changes(lambda: self._changed.set() if core.fleet.reviews else None)
         try:
             self._loaded.set()
@@ -188,7 +188,7 @@ class ReviewerService:
         reviewer = await self._choose_reviewer(folder, self._get(folder).reviewer, sender_env)
         async with self._lock:
             await self._save(folder, self._get(folder)._replace(reviewer=reviewer))
-        prompts = await self._in_thread(partial(self._read_prompts, agent, row.task if row else "")) if agent else ""
+        prompts = await self._in_thread(self._read_prompts, agent, row.task if row else "") if agent else ""
         task = ReviewTask(folder, reviewer, "", prompts, f"{self._scratch}/{os.urandom(8).hex()}")
         plan = partial(reviewer_start.plan_start, self._core.home, task, agent, row, author_env, sender_env)
         task, environ = await self._in_thread(plan)
@@ -218,7 +218,7 @@ class ReviewerService:
         """Return a folder as its agent names it, or as a future agent will."""
         if not os.path.isabs(folder) or "\0" in folder:
             raise RefusedError("a review's folder must be an absolute path")
-        return folder if self._find_author(folder) else await self._in_thread(partial(os.path.realpath, folder))
+        return folder if self._find_author(folder) else await self._in_thread(os.path.realpath, folder)
 
     def _find_author(self, folder: str) -> AgentView | None:
         agents = (agent for agent in get_roster(self._core.fleet) if agent.is_local and agent.work_folder == folder)
@@ -246,7 +246,7 @@ class ReviewerService:
         updated = {key: value for key, value in {**core.fleet.reviews, folder: review}.items() if value}
         file = JsonFile(core.home.disk, reviews.reviews_file_path(core.environ))
         try:
-            await self._in_thread(partial(file.write, {"reviews": encode_value(updated)}))
+            await self._in_thread(file.write, {"reviews": encode_value(updated)})
         except OSError as error:
             raise RefusedError(f"the review could not be saved: {error.strerror}") from error
         core.update_fleet(reviews=updated)

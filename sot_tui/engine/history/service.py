@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -102,7 +101,7 @@ class HistoryService:
             raise RefusedError("it is not a listed agent's conversation, or one that a search has found")
         if not 0 <= (request.position or 0) < 1 << 62 or request.line < 0:
             raise RefusedError("there is no such position in a log")
-        return await self._page_pool.run(partial(read_conversation_page, request))
+        return await self._page_pool.run(read_conversation_page, request)
 
     def has_search(self, search_id: str) -> bool:
         return search_id in self._searches
@@ -148,7 +147,7 @@ class HistoryService:
 
     async def list_finished_work(self, archive: TranscriptArchive, request: ListFinishedWork) -> FinishedTasksThisWeek:
         with archive:
-            return await self._search_pool.run(partial(_collect_finished_work, archive, request))
+            return await self._search_pool.run(_collect_finished_work, archive, request)
 
 
 def _convert_hit_to_found_conversation(hit: search.ConversationHit) -> ConversationSearchHit:

@@ -122,7 +122,7 @@ async def watch_mail_folder(
                     break
                 mark_healthy()
         await disk.run(
-            lambda: _read_folder_inodes(folders)
+            _read_folder_inodes, folders
         )  # raises if a folder is gone, which is an error, unlike a replaced one
     finally:
         mailboxes.mark_all_mailboxes_changed(reliable=False)

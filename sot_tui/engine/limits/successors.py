@@ -79,7 +79,7 @@ class HandOverService:
             raise RefusedError(f"{self._name(row.id)} is already being handed over")
         if os.path.realpath(agent.work_folder) != os.path.realpath(row.root):  # noqa: ASYNC240  (two local paths)
             raise RefusedError(f"It has moved to {agent.work_folder}. End it, and start another agent there")
-        successors = await self._in_thread(partial(self._list_successors, caller_pid))
+        successors = await self._in_thread(self._list_successors, caller_pid)
         notes = f"{hand_over_folder(self._core.environ, row.id)}/{row.run[-6:] or 'notes'}.md"
         return HandOverPlan(successors, hand_over_notes.build_first_prompt(agent, notes), notes)
 
@@ -163,7 +163,7 @@ class HandOverService:
         if (agent.session and agent.session.transcript) or catalog.get_agent_definition(row.agent).conversation:
             with suppress(OSError, SotError):
                 await self._write_notes(row, agent, hand_over.successor, hand_over.notes, self._callers.get(row.id, 0))
-        conversation = await self._in_thread(partial(self._find_conversation, row))
+        conversation = await self._in_thread(self._find_conversation, row)
         await self._core.get(create_session_watcher).rescan_and_wait()  # so that no prompt goes to the old session
         return hand_over._replace(step=STARTING, run=row.run, conversation=conversation)
 
@@ -185,7 +185,7 @@ class HandOverService:
         while True:
             (row, agent), prompt = self._find(hand_over.row), queues.read_text(hand_over.prompt_id)
             if prompt and row.phase in FINAL_PHASES:
-                resumes = hand_over.resumes_first and not await self._in_thread(partial(self._was_ended_by_user, row))
+                resumes = hand_over.resumes_first and not await self._in_thread(self._was_ended_by_user, row)
                 return self._give_up(hand_over._replace(resumes_first=resumes), row.ended or row.activation_error)
             if not prompt or (silent_secs > START_SECS and agent.session):  # then its queue tells what is wrong
                 break
@@ -222,7 +222,7 @@ class HandOverService:
             return stopped
         folder, table = paths.row_folder(core.environ, hand_over.row), catalog.get_agent_definition(first.agent)
         await self._in_thread(
-            partial(conversations.store_conversation_id, core.home, folder, first.agent, hand_over.conversation)
+            conversations.store_conversation_id, core.home, folder, first.agent, hand_over.conversation
         )
         changes = first._asdict()
         if table.farewell and hand_over.conversation:  # it would be looked up in the last run, which is the successor's

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
-from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
+from sot_tui.engine.client import Command, TerminalUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import TerminalViewer
     from sot_tui.wire.machines.stored import RemoteMachine
 
 T = TypeVar("T")
@@ -289,7 +290,7 @@ class RemoteEngineClient:
     def _log_command(self, command: Command[Any], outcome: str) -> None:
         if command.is_user_only():
             write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name)
-            self._start_task(self._log_thread.run(partial(write, outcome)))
+            self._start_task(self._log_thread.run(write, outcome))
 
     async def _decode_result(self, connection: SshDaemonConnection, command: Command[T], reply: CollectedReply) -> T:
         try:

@@ -63,7 +63,7 @@ class _ChannelWriter:
 
 
 class RemoteTerminal(CapsuleClient):
-    """Implements `engine.client.TerminalViewer` for a remote terminal. It is read-only if `input_refusal` is set."""
+    """The viewer of a terminal on another machine. It is read-only if `input_refusal` is set."""
 
     def __init__(self, connection: SshDaemonConnection, channel: int, input_refusal: str | None) -> None:
         self._channel_writer = _ChannelWriter(connection, channel)

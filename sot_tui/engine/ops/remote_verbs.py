@@ -5,8 +5,6 @@ See docs/reference/socket.md.
 
 from __future__ import annotations
 
-from functools import partial
-
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
 from sot_tui.engine.ops.request import OpContext, OpReply, OpRequest, build_error_reply
@@ -46,7 +44,7 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
 
 async def get_project_and_saved_arguments(context: OpContext, request: OpRequest) -> OpReply:
     """Return the project that a folder belongs to, and the agent command-line arguments saved for that project."""
-    return await context.in_thread(partial(_build_project_info_reply, context, request.get_string("folder")))
+    return await context.in_thread(_build_project_info_reply, context, request.get_string("folder"))
 
 
 def _build_project_info_reply(context: OpContext, typed: str) -> OpReply:

@@ -56,12 +56,12 @@ async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None
     try:
         while True:
             # A suspended window reads nothing, and would be dropped once its socket is full.
-            if not peer.hello.remote and await context.in_thread(partial(processes.is_stopped_by_signal, peer.pid)):
+            if not peer.hello.remote and await context.in_thread(processes.is_stopped_by_signal, peer.pid):
                 await asyncio.sleep(_SUSPENDED_POLL_SECS)
                 continue
             changed.clear()
             newest = context.client.fleet
-            text = await context.in_thread(partial(_encode_fleet_delta, sent, newest))
+            text = await context.in_thread(_encode_fleet_delta, sent, newest)
             for start in range(0, len(text), window_ops.PART_CHARS):
                 end = start + window_ops.PART_CHARS
                 last = {"now": round(context.client.now(), 3)} if end >= len(text) else {}

@@ -13,7 +13,6 @@ import codecs
 import json
 import math
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, peers
@@ -172,7 +171,7 @@ async def _describe_stopped_terminal(context: OpContext, peer: ConnectedClient, 
     if not isinstance(stopped, TerminalUnavailable):
         await stopped.close()
         stopped = TerminalUnavailable("it is starting")
-    screen = await context.in_thread(partial(last_screen.serialize_screen, stopped.screen)) if stopped.screen else ""
+    screen = await context.in_thread(last_screen.serialize_screen, stopped.screen) if stopped.screen else ""
     return OpReply(
         {
             "reason": stopped.sentence,

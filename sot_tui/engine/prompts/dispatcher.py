@@ -22,7 +22,6 @@ from sot_tui.engine.client import (
     SendPromptResult,
 )
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.attaching import Addressee, has_files_to_attach
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
@@ -394,7 +393,7 @@ class PromptDispatcher:
             lambda current: StoredPromptQueue(tuple(queued for queued in current.prompts if queued.id not in saved)),
         )
         count = "queued prompt is now a draft" if len(saved) == 1 else f"{len(saved)} queued prompts are now drafts"
-        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}"))
+        self._core.log_event(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}")
 
 
 def validate_prompt_text(text: str) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import subprocess
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -137,9 +136,7 @@ class QueueCommandRoute:
         if command := parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.FAILED, f"Codex takes /{command[0]} only in its own terminal")
         try:
-            taken = await self._blocking(
-                partial(get_adapter(self._session.agent).queue_message, self._session, prompt.text)
-            )
+            taken = await self._blocking(get_adapter(self._session.agent).queue_message, self._session, prompt.text)
         except subprocess.TimeoutExpired:
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         except (OSError, ValueError):

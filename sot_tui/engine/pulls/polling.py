@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 import re
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
@@ -103,7 +102,7 @@ class PullRequestPoller:
             self._to_examine.clear()
         while self._to_examine:
             folder, checkout = self._to_examine.popitem()
-            pushes = await self._pool.run(partial(self._get_branch_fingerprint_for_pr_lookup, folder, checkout))
+            pushes = await self._pool.run(self._get_branch_fingerprint_for_pr_lookup, folder, checkout)
             cause = (checkout.branch, pushes, self._mentioned_at.get(folder))
             if not pushes:
                 self._to_look_up.pop(folder, None)
@@ -149,7 +148,7 @@ class PullRequestPoller:
         unlinked = {folder: checkout for folder, checkout in self._to_look_up.items() if checkout.common == git_dir}
         was_asked = True
         with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
-            was_asked = await self._pool.run(partial(self._poll_and_match_pull_requests, git_dir, unlinked))
+            was_asked = await self._pool.run(self._poll_and_match_pull_requests, git_dir, unlinked)
         await self.publish_cached_statuses()
         cached = self._contents.repositories.get(git_dir)
         for folder in unlinked if was_asked else ():

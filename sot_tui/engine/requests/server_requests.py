@@ -70,7 +70,7 @@ class ServerRequestTracker:
             else None
         )
         try:
-            if not await self._in_scan_thread(partial(server.answer_request, server_request, reply)):
+            if not await self._in_scan_thread(server.answer_request, server_request, reply):
                 return TOO_LATE
         except OSError:
             return NOT_CONFIRMED

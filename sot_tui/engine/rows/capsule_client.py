@@ -59,38 +59,19 @@ class CapsuleVersionMismatch(SotError):
 
 @dataclass(frozen=True, slots=True)
 class CapsuleStatus:
-    """A terminal host process's response to a status request. Strings that come from the agent are untrusted."""
+    """The fields that we use of a terminal host process's response to a status request."""
 
     pid: int
     """The capsule's pid."""
-    start: str
-    """The capsule's start time, in the format of `process_proof`."""
     row: str
     """The row's folder."""
     run: str
     phase: str
     """`starting`, `ready`, `ending` or `ended`."""
-    agent: int
-    """The agent's pid."""
-    exit: int | None
-    signal: int | None
-    reason: str
-    """Why the agent was asked to stop."""
     revision: int
-    lag: int
-    synchronizing: bool
-    queued: int
-    """Bytes of input not yet written to the agent's terminal."""
-    title: str
-    status: str
-    began: float
     cols: int
     lines: int
     sized_by: str
-    lost: int
-    """Characters that could not be recorded since the last successful write."""
-    faults: int
-    """The number of exceptions in the terminal emulator."""
     fault: str
     """The capsule's last error; empty if there was none."""
 

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -75,7 +74,7 @@ class MailNoticeService:
                         paths.usage_data_folder(core.environ),
                     ):
                         await self._blocking(
-                            partial(mail_signals.remove_ended_session_files, self._home, core.environ, known, folder)
+                            mail_signals.remove_ended_session_files, self._home, core.environ, known, folder
                         )
                 changed.clear()
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
@@ -102,7 +101,7 @@ class MailNoticeService:
     async def _notify_session_of_mail_if_due(self, handle: str, session: Session) -> None:
         fleet, batch = self._core.fleet, self._batches.setdefault(handle, _MailNoticeState(session.id))
         count = await self._blocking(
-            partial(self._count_unread_if_notice_is_due, handle, session, batch, fleet.get_mail(handle).total)
+            self._count_unread_if_notice_is_due, handle, session, batch, fleet.get_mail(handle).total
         )
         if count is None or handle not in fleet.agents:
             batch.idle_since, batch.tries, batch.not_before = None, 0, 0.0

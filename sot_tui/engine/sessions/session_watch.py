@@ -10,7 +10,7 @@ import asyncio
 import os
 from contextlib import aclosing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, ParamSpec, TypeVar
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 STEP_MS = 150
@@ -99,13 +100,13 @@ class SessionWatcher:
         self._hint.set()
         await self._next_scan.wait()
 
-    async def run_in_server_thread(self, function: Callable[[], T]) -> T:
+    async def run_in_server_thread(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a function in the thread that owns the connections to agents' servers.
 
         Sessions are rescanned afterwards, since the function may have consumed server events.
         """
         try:
-            return await self._core.run_in_thread("sessions", function)
+            return await self._core.run_in_thread("sessions", function, *args, **kwargs)
         finally:
             self._hint.set()
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from contextlib import suppress
-from typing import TYPE_CHECKING, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
+    from sot_tui.engine.service import Engine
+    from sot_tui.engine.socket_client import EngineSocketClient
 
 T = TypeVar("T")
 
@@ -30,20 +32,6 @@ TAKEOVER_SECS = 5.0
 """How long a command waits for the next engine after one was lost."""
 REFRESH_SECS = 1.0
 """The fleet is also copied this often, because its "last read" times change without a notification."""
-
-
-class EngineTransport(Protocol):
-    """The interface to an engine, implemented by both a local `Engine` and an `EngineSocketClient`."""
-
-    @property
-    def fleet(self) -> Fleet:
-        """Return the newest snapshot of all agents. This is the only member that is safe to use from the UI thread."""
-
-    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
-        """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
-
-    async def run_command(self, command: Command[T]) -> T:
-        """Run a command and return its result."""
 
 
 class EngineConnection:
@@ -80,7 +68,8 @@ class EngineConnection:
         self._closed = False
         self._preview: Fleet | None = None
         # Written by the engine thread, read by both.
-        self._transport: EngineTransport | None = None
+        self._transport: Engine | EngineSocketClient | None = None
+        """The UI thread may use only its `fleet`."""
         self._notified = False
         # Used on the engine thread only.
         self._loop = asyncio.new_event_loop()
@@ -237,7 +226,7 @@ class EngineConnection:
             self._finished = True
             self._settled.set()
 
-    def _set_transport(self, transport: EngineTransport | None) -> None:
+    def _set_transport(self, transport: Engine | EngineSocketClient | None) -> None:
         """Switch to another engine connection, `transport`, for all further commands.
 
         With None, commands wait for the next connection, and the last known state stays on screen.

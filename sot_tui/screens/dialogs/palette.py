@@ -104,7 +104,7 @@ class ActionAndAgentProvider(Provider):
             reason = _explain_why_refused(screen, action)
             yield _PaletteEntry(
                 _format_action_name_and_keys(action),
-                self._make_action_callback(action),
+                partial(_run_action, self.app, actions.to_namespaced_action_string(action)),
                 f"Not now: {show.sanitize(reason)}" if reason else action.help,
                 is_refused=bool(reason),
             )
@@ -118,9 +118,6 @@ class ActionAndAgentProvider(Provider):
                     partial(_go_to_agent, screen, key),
                     show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now())),
                 )
-
-    def _make_action_callback(self, action: actions.UserAction) -> Callable[[], None]:
-        return partial(_run_action, self.app, actions.to_namespaced_action_string(action))
 
 
 def _format_palette_entry(name: Content, description: str) -> Content:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.screens.action_group import ActionGroup
 from sot_tui.screens.checks.line_text import prefers_pull_request
 
 if TYPE_CHECKING:
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-class OpeningActions:
+class OpeningActions(ActionGroup):
     """Opens screens for the selection. `terminal_size` and `go_to` are for an agent that is resumed from one."""
 
     def __init__(
@@ -28,8 +29,9 @@ class OpeningActions:
         terminal_size: Callable[[], tuple[int, int]],
         go_to: Callable[[str], None],
     ) -> None:
-        self._screen, self._selection, self._seen = screen, selection, seen
-        self._terminal_size, self._go_to = terminal_size, go_to
+        super().__init__(screen)
+        self._selection, self._seen = selection, seen
+        self._terminal_size, self._go_to, self._open = terminal_size, go_to, screen.app.push_screen
 
     @property
     def _machine(self) -> WindowState:
@@ -43,7 +45,7 @@ class OpeningActions:
     def open_inbox(self, machine: WindowState, handle: str) -> None:
         from sot_tui.screens.messages.mail import InboxScreen
 
-        self._screen.app.push_screen(InboxScreen(machine, handle))
+        self._open(InboxScreen(machine, handle))
 
     def action_changes(self) -> None:
         self._open_review(self._start_pass(), self._selection.get_selected_entry_or_raise())
@@ -60,7 +62,7 @@ class OpeningActions:
             self._selection.select_entry(line.identity)
             self._seen.mark_seen(line, explicit=False)
 
-        state = self._screen.window_state
+        state = self.window_state
         return ReviewPass(
             state, filter(None, map(state.find_agent_list_entry, self._selection.lines.line_keys)), follow
         )
@@ -68,7 +70,7 @@ class OpeningActions:
     def _open_review(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
 
-        self._screen.app.push_screen(ChangesScreen(self._screen.window_state, line, review_pass))
+        self._open(ChangesScreen(self.window_state, line, review_pass))
 
     def action_review(self) -> None:
         from sot_tui.screens.changes.review_request import request_or_cancel_review
@@ -79,11 +81,8 @@ class OpeningActions:
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog
 
-        open_merge_dialog(
-            self._screen.app,
-            self._screen.window_state,
-            self._selection.entries_to_merge or [self._selection.get_selected_entry_or_raise()],
-        )
+        lines = self._selection.entries_to_merge or [self._selection.get_selected_entry_or_raise()]
+        open_merge_dialog(self._screen.app, self.window_state, lines)
 
     def action_feedback(self) -> None:
         from sot_tui.screens.checks.dialog import CheckDialog
@@ -91,45 +90,39 @@ class OpeningActions:
 
         machine, line = self._machine, self._selection.get_selected_entry_or_raise()
         dialog = PullRequestFeedbackDialog if prefers_pull_request(line, machine.now()) else CheckDialog
-        self._screen.app.push_screen(dialog(machine, self._selection.identity))
+        self._open(dialog(machine, self._selection.identity))
 
     def action_merge_queue(self) -> None:
         from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
 
-        self._screen.app.push_screen(MergeQueueDialog(self._screen.window_state))
+        self._open(MergeQueueDialog(self.window_state))
 
     def action_details(self) -> None:
         from sot_tui.screens.dialogs.details import AgentDetailsDialog
 
-        self._screen.app.push_screen(AgentDetailsDialog(self._machine, self._selection.identity))
+        self._open(AgentDetailsDialog(self._machine, self._selection.identity))
 
     def action_rename(self) -> None:
         from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 
-        self._screen.app.push_screen(
-            NameAndNoteDialog(
-                self._screen.window_state,
-                self._selection.identity,
-                self._selection.get_selected_entry_or_raise().caption,
-            )
-        )
+        line = self._selection.get_selected_entry_or_raise()
+        self._open(NameAndNoteDialog(self.window_state, self._selection.identity, line.caption))
 
     def action_queue(self) -> None:
         from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 
         line = self._selection.get_selected_entry_or_raise()
-        machine = self._machine
-        self._screen.app.push_screen(PromptQueueDialog(machine, line))
+        self._open(PromptQueueDialog(self._machine, line))
 
     def action_locks(self) -> None:
         from sot_tui.screens.locks import LocksScreen
 
-        self._screen.app.push_screen(LocksScreen(self._machine))
+        self._open(LocksScreen(self._machine))
 
     def action_events(self) -> None:
         from sot_tui.screens.events import EventsScreen
 
-        self._screen.app.push_screen(EventsScreen(self._machine))
+        self._open(EventsScreen(self._machine))
 
     def action_history(self) -> None:
         self._open_history(finished=False)
@@ -140,5 +133,4 @@ class OpeningActions:
     def _open_history(self, *, finished: bool) -> None:
         from sot_tui.screens.history.conversations import open_history
 
-        machine = self._machine
-        open_history(self._screen.app, self._terminal_size(), self._go_to, machine, finished=finished)
+        open_history(self._screen.app, self._terminal_size(), self._go_to, self._machine, finished=finished)

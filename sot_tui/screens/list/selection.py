@@ -79,7 +79,7 @@ class AgentSelection:
     ) -> None:
         self._window_state, self._on_move, self._in_use = window_state, on_move, in_use
         self.lines = AgentList(window_state)
-        self.filter = FilterLine("fleet", id="filter")
+        self.filter = FilterLine("fleet")
         self.identity = ""
         """The id of the selected agent. It follows the cursor once the pane has been updated."""
         self.by_user = False

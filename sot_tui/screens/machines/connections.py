@@ -71,12 +71,7 @@ class MachineConnections:
     async def reload_machine_list(self) -> None:
         state = self._window_state
         async with self._reloading:
-            before = (
-                state.is_loading_machines,
-                state.machine_list_error,
-                state.machines_not_shown,
-                tuple(self.clients),
-            )
+            before = self._summarize_machine_list()
             try:
                 machines, state.machines_not_shown = await asyncio.to_thread(self._read_machine_list)
             except SotError as error:
@@ -90,13 +85,12 @@ class MachineConnections:
                     if machine.name not in self.clients:
                         self._add_client_for_remote_machine(machine)
             state.is_loading_machines = False
-            if before != (
-                state.is_loading_machines,
-                state.machine_list_error,
-                state.machines_not_shown,
-                tuple(self.clients),
-            ):
+            if before != self._summarize_machine_list():
                 self._changed()
+
+    def _summarize_machine_list(self) -> tuple[object, ...]:
+        state = self._window_state
+        return state.is_loading_machines, state.machine_list_error, state.machines_not_shown, tuple(self.clients)
 
     def _read_machine_list(self) -> tuple[tuple[RemoteMachine, ...], tuple[str, ...]]:
         from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)

@@ -89,7 +89,7 @@ def compose_broadcast(window_state: WindowState) -> ComposeScreen:
     return ComposeScreen(window_state, window_state.get_or_add_machine_draft(Draft(BROADCAST_SLOT, to_all=True)))
 
 
-def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ...], note: str = "") -> ComposeScreen:
+def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ...], note: str) -> ComposeScreen:
     """Return a compose dialog that sends the same message to each of several recipients."""
     return ComposeScreen(
         window_state,

@@ -332,10 +332,7 @@ class MessageListScreen(BaseScreen[None]):
             return "No message is selected"
         return _explain_why_cannot_reply(message, self.window_state.fleet.operator) if name == "reply" else ""
 
-    def action_open_message(self) -> None:
-        self.focus_reading_pane()
-
-    def focus_reading_pane(self) -> None:
+    def action_pane_right(self) -> None:
         """Mark the selected message as opened and focus the reading pane."""
         message = self.selected_message()
         if message is not None:
@@ -343,15 +340,14 @@ class MessageListScreen(BaseScreen[None]):
             self.get_cached_child("mail", SplitView).add_class("reading")
             self.get_cached_child("letter-text", TextViewer).focus()
 
+    action_open_message = action_pane_right
+
     def focus_message_list(self) -> None:
         self.get_cached_child("mail", SplitView).remove_class("reading")
         self.get_cached_child("index", LineList).focus()
 
     def action_pane_left(self) -> None:
         self.focus_message_list()
-
-    def action_pane_right(self) -> None:
-        self.focus_reading_pane()
 
     def action_reply(self) -> AwaitMount | None:
         message = self.selected_message()

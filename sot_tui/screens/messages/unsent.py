@@ -229,8 +229,7 @@ class DraftsScreen(BaseScreen[None]):
 
     def action_delete(self) -> None:
         """Delete the selected draft, after confirmation."""
-        draft = self._selected_draft()
-        if draft is not None:
+        if draft := self._selected_draft():
             self._confirm_and_delete(draft)
 
     @work(group="delete", exit_on_error=False)

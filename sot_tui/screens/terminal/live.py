@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.message import Message
 
-from sot_tui.engine.client import EngineClient, TerminalUnavailable, TerminalViewer
+from sot_tui.engine.client import EngineClient, TerminalUnavailable
 from sot_tui.screens.terminal.picture import TerminalDisplay
 
 if TYPE_CHECKING:
+    from sot_tui.engine.client import TerminalViewer
     from sot_tui.fleet.values import RowSnapshot
 
 RETRY_SECS, RETRY_COUNT = 0.3, 10

@@ -14,7 +14,7 @@ from textual.message import Message
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import EngineClient, KeyPress, MouseInput, TerminalViewer
+from sot_tui.engine.client import EngineClient, KeyPress, MouseInput
 from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
 from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 from sot_tui.screens.terminal.picture import HISTORY_BATCH_ROWS, CellPosition
@@ -22,6 +22,7 @@ from sot_tui.screens.terminal.picture import HISTORY_BATCH_ROWS, CellPosition
 if TYPE_CHECKING:
     from textual import events
 
+    from sot_tui.engine.client import TerminalViewer
     from sot_tui.wake.terminal import ScreenSnapshot
 
 _MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})

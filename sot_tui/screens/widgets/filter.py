@@ -39,8 +39,8 @@ class FilterLine(Horizontal):
     class Changed(Message):
         """Posted when the filter text changes."""
 
-    def __init__(self, list_id: str, *, id: str) -> None:  # noqa: A002  (Textual's own name)
-        super().__init__(id=id)
+    def __init__(self, list_id: str) -> None:
+        super().__init__(id="filter")
         self._list_id = list_id
 
     def compose(self) -> ComposeResult:

@@ -29,6 +29,7 @@ class Autocomplete:
         """
         self._field, self._lines, self._accept_callback = field, lines, on_accept
         self._container = container or lines
+        self.select_previous, self.select_next = lines.action_up, lines.action_down
         lines.can_focus = False
         self._container.display = False
 
@@ -42,12 +43,6 @@ class Autocomplete:
         if self.is_open:
             self._lines.styles.height = min(max_lines, len(suggestions))
             self._lines.set_line_keys(suggestions)
-
-    def select_previous(self) -> None:
-        self._lines.action_up()
-
-    def select_next(self) -> None:
-        self._lines.action_down()
 
     def accept_selected_suggestion(self) -> bool:
         """Put the selected suggestion into the input. Return False if no suggestion is shown."""

@@ -63,7 +63,6 @@ from sot_tui.engine.client import (
     StartRowResult,
     TerminalDialogContent,
     TerminalUnavailable,
-    TerminalViewer,
 )
 from sot_tui.engine.commands import HANDLERS, CommandContext
 from sot_tui.engine.core import EngineCore
@@ -345,7 +344,7 @@ class FakeClient:
         }
         self._core: EngineCore | None = None
         self.drafts: dict[str, SavedDraft] = {}
-        self.viewers: dict[str, TerminalViewer | TerminalUnavailable] = {}
+        self.viewers: dict[str, object] = {}
         self.locks = RegistryAndInboxLockStates(shown.lock, MARKERS, INBOXES)
         self._listeners: list[Callable[[], None]] = []
 
@@ -388,7 +387,7 @@ class FakeClient:
         context.in_thread = asyncio.to_thread
         return await HANDLERS[type(command)].run(context, command)
 
-    async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
+    async def open_viewer(self, row: str):
         return self.viewers.get(row) or TerminalUnavailable("it has never run")
 
     def show(self, shown: Fleet) -> None:
