@@ -20,6 +20,9 @@ REPORT, TITLE, PROGRESS, SCREEN, FILE, SERVER = "report", "title", "progress", "
 ASKED = "request"
 """The sources of a status report."""
 
+SETTING_UP = "setup"
+"""The `kind` of the idle report with which a worktree's set-up holds the terminal before its agent starts."""
+
 DASHBOARD_APP = "sot-tui"
 """The `app` in the reports that a dashboard sends to its own terminal."""
 

@@ -156,6 +156,7 @@ KEYS = (
         choices=("rows", "always", "never"),
     ),
     SettingSpec("max_working", SettingType.COUNT, 4, "A planned task starts only while fewer agents than this work."),
+    SettingSpec("time_limit", SettingType.SECONDS, 0, 'A planned task\'s working time, such as `"45m"`. 0: no limit.'),
     SettingSpec(
         "clear_dead_locks",
         SettingType.CHOICE,
@@ -332,11 +333,11 @@ def _coerce_setting_value(key: SettingSpec, value: object) -> str | bool | float
         return user_input.parse_bool(value)
     if kind is SettingType.COUNT:
         return next((count for count in range(1, MAX_COUNT + 1) if str(count) == str(value).strip()), None)
-    if isinstance(value, str) and (match := re.fullmatch(r"([0-9]{1,5}) ?(s?|m|min|h)", value.strip().lower())):
-        value = int(match[1]) * {"m": 60, "min": 60, "h": 3600}.get(match[2], 1)
+    if isinstance(value, str):
+        value = user_input.parse_seconds(value)
     if isinstance(value, bool) or not isinstance(value, int | float):
         return None
-    return value if 1 <= value <= MAX_SECS else None
+    return value if 1 <= value <= MAX_SECS or value == key.default else None
 
 
 def _normalize_theme_name(text: str) -> str:

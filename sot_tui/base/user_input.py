@@ -44,6 +44,15 @@ def parse_bool(value: object) -> bool | None:
     return _BOOLEANS.get(strip_whitespace_and_quotes(value).lower()) if isinstance(value, str) else None
 
 
+def parse_seconds(text: str) -> int | None:
+    """Parse a duration such as `90`, `45m` or `1h 30m`. Return None if it is none."""
+    text, part = text.strip().lower(), r"([0-9]{1,5}) ?(h|min|m|s) ?"
+    text += "s" * text.isdigit()
+    if not re.fullmatch(f"(?:{part}){{1,3}}", text):
+        return None
+    return sum(int(count) * {"h": 3600, "m": 60, "s": 1}[unit[0]] for count, unit in re.findall(part, text))
+
+
 def is_truthy_env_value(text: str) -> bool:
     """Return whether an environment variable's value turns something on: anything but empty, false, no, off or 0."""
     return bool(strip_whitespace_and_quotes(text)) and parse_bool(text) is not False

@@ -82,6 +82,7 @@ def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
         fleet.away
         or bool(fleet.planned)
         or bool(fleet.hand_overs)
+        or any(row.last_session for row in fleet.rows.values())  # a prompt can resume it
         or _has_work_for_other_terminals(fleet, now)
         or any(review.state == RUNNING for review in fleet.reviews.values())
         or count_agents_needing_daemon(fleet, now) > 0

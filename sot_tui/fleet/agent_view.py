@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import ASKED, BLOCKED, NO_REPORT, REPORT, StatusReport
+from sot_tui.agents.report import ASKED, BLOCKED, NO_REPORT, REPORT, SETTING_UP, StatusReport
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -186,8 +186,17 @@ class AgentView(_AgentParts):
 
     @property
     def ended(self) -> str:
-        """How the program in its terminal ended; empty if it is not known to have ended."""
-        return describe_how_program_ended(self.row)
+        """How the program in its terminal ended; empty if it is not known to have ended, or if it is resting."""
+        return "" if self.is_resting else describe_how_program_ended(self.row)
+
+    @property
+    def is_resting(self) -> bool:
+        """Whether we have stopped it because its task is finished. It reads as before, and a prompt resumes it."""
+        return self.row is not None and self.row.last_session is not None
+
+    @property
+    def is_setting_up(self) -> bool:
+        return self.row is not None and self.row.report.kind == SETTING_UP
 
     # -- prompts and requests ------------------------------------------------------------------------------------------
 
@@ -292,10 +301,11 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         agent.is_user,
         session.elsewhere and agent.is_bare_session,
         agent.mailed_questions,
-        agent.live_secs if agent.is_registered else None,
+        agent.live_secs if agent.is_registered and not row.last_session else None,
         agent.doubt_secs,
         row.phase if row.is_agent else "",
         row.started,
+        row.stop_reason,
     )
 
 

@@ -12,6 +12,7 @@ from sot_tui.fleet import explanation, labels, usage
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import check_as_json
 from sot_tui.fleet.planned.conditions import format_condition
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import (
     collect_attention_items,
     compute_dashboard_header_counts,
@@ -61,7 +62,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
         "needs_you": [serialize_attention_item(need) for need in collect_attention_items(fleet, now)],
         "registry_lock": _serialize_registry_lock(fleet.lock, now),
         "agents": [serialize_agent(fleet, agent, now, marks) for agent in agents if not agent.is_bare_session],
-        "planned": [_serialize_planned_task(task, now) for task in fleet.planned.values()],
+        "planned": [_serialize_planned_task(task, now) for line in get_roster(fleet).planned if (task := line.planned)],
         "sessions": [
             {**serialize_agent(fleet, agent, now, marks), **_serialize_session(agent.session)}
             for agent in agents

@@ -21,6 +21,7 @@ from sot_tui.agents.report import (
     IDLE,
     NO_REPORT,
     REPORT,
+    SETTING_UP,
     WORKING,
     BackgroundTask,
     StatusReport,
@@ -94,6 +95,7 @@ class AgentStateInputs(NamedTuple):
     agent_phase: str = ""
     """The row's phase, if it was started as an agent."""
     started: float = 0.0
+    stop_reason: str = ""
 
     @property
     def status_note(self) -> str:
@@ -220,6 +222,8 @@ def derive_lasting_state(evidence: AgentStateInputs) -> DerivedAgentState:
 def _is_starting(evidence: AgentStateInputs, moment: Moment) -> bool:
     if evidence.in_row and evidence.agent_phase != "ready":
         return evidence.agent_phase == "starting"
+    if evidence.report.kind == SETTING_UP:
+        return True
     if evidence.in_row and moment.is_between(evidence.started, evidence.started + START_SECS):
         return True
     return is_newly_registered(evidence.entry, moment)
@@ -260,7 +264,11 @@ def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> Derive
         if not (report.is_blocked or report.state == ERROR) or moment.has_reached(report.since + UNPROVED_NEED_SECS):
             summary = f"last {report.state or 'seen'}, in a container or on another machine"
             return DerivedAgentState(State.ELSEWHERE, summary, FILE, report.since or None)
+    if evidence.report.kind == SETTING_UP:
+        return DerivedAgentState(State.SILENT, "setting up", evidence.report.source, evidence.report.since)
     verdict = _derive_state_of_turn(evidence, moment)
+    if evidence.stop_reason and not (evidence.ended or evidence.report.is_blocked):
+        verdict = DerivedAgentState(State.INTERRUPTED, evidence.stop_reason, PROCESS, evidence.interrupted)
     if not evidence.mailed_questions or evidence.ended or evidence.is_user:
         return verdict
     if verdict.state is State.BLOCKED and verdict.fact != "question":  # a dialog comes first
@@ -303,7 +311,7 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
     entry, report = evidence.entry, evidence.best_status_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
-        return DerivedAgentState(State.ENDED, summary, PROCESS, evidence.since or None)
+        return DerivedAgentState(State.ENDED, evidence.stop_reason or summary, PROCESS, evidence.since or None)
     if report.is_blocked or evidence.screen.is_blocked:
         return _derive_blocked_state(report, evidence.screen, entry)
     if report.state == IDLE and report.source != REPORT and evidence.session_report.state == ERROR:

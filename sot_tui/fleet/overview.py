@@ -117,6 +117,8 @@ class AgentListEntry(NamedTuple):
         """The display name of the agent's state."""
         if self.agent.planned:
             return "Planned"
+        if self.agent.is_setting_up:
+            return "Setting up"
         return "Starting" if self.is_starting else STATE_LABELS[self.state]
 
     @property

@@ -13,6 +13,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import agent_keys
 from sot_tui.fleet.agent_view import AgentView
 from sot_tui.fleet.evidence import NO_ENTRY, NO_LINK
+from sot_tui.fleet.planned.values import STARTING_NOTE
+from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values import NO_QUEUE, Agent, Fleet, PendingAgentRequest, RowSnapshot
 from sot_tui.github.values import NO_PULL_REQUEST
 
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.planned.values import PlannedTask
 
 _BUSY_FIELDS = ("rows", "sessions", "mail")
 _QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests", "checks", "planned")
@@ -68,11 +71,17 @@ class Roster:
             self._questions[asker] = (*self._questions.get(asker, ()), question)
         self._add_agents(earlier, is_rest_same=is_rest_same)
         self.planned = [
-            earlier[key] if is_rest_same else self._join(key, NO_ENTRY, None)._replace(planned=task)
+            earlier[key] if is_rest_same and key in earlier else self._join(key, NO_ENTRY, None)._replace(planned=task)
             for key, task in fleet.planned.items()
+            if not self._has_terminal(task)
         ]
         """The planned tasks. They can be found and are listed, but iteration leaves them out."""
         self._by_key |= {task.id: task for task in self.planned}
+
+    def _has_terminal(self, task: PlannedTask) -> bool:
+        """A task is planned until its start is complete, but its agent's line takes over as soon as there is one."""
+        rows = self._fleet.rows.values() if task.note == STARTING_NOTE else ()
+        return any(row.root == task.folder and row.task and row.phase in ACTIVE_PHASES for row in rows)
 
     @property
     def listed(self) -> list[AgentView]:
@@ -172,7 +181,7 @@ class Roster:
     def _join(self, key: str, entry: Agent, row: RowSnapshot | None) -> AgentView:
         fleet = self._fleet
         is_local = entry is NO_ENTRY or fleet.is_local(entry)
-        session = self._find_session(key, entry) if is_local else None
+        session = (row.last_session if row else None) or (self._find_session(key, entry) if is_local else None)
         # If several registry entries name one terminal, the first is its agent.
         is_terminals_agent = row and not self.find_in_terminal(row.id)
         agent = AgentView(

@@ -14,9 +14,11 @@ from types import MappingProxyType
 from sot_tui.agents import report
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
+from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.base.config import Config, load_config
 from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, lock_inspection, names, registry
 from sot_tui.comm.lock_files import LockFileState
@@ -255,7 +257,9 @@ def _has_local_terminals(environ: Mapping[str, str], scanned: Fleet) -> bool:
 def _parse_terminal(payload: Any) -> RowSnapshot:
     row = RowSnapshot(*payload[: len(RowSnapshot._fields)])
     return row._replace(
-        report=report.status_report_from_json(row.report), screen=report.status_report_from_json(row.screen)
+        report=report.status_report_from_json(row.report),
+        screen=report.status_report_from_json(row.screen),
+        last_session=decode_stored_or_none(Session, row.last_session),
     )
 
 

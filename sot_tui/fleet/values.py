@@ -154,6 +154,10 @@ class RowSnapshot(NamedTuple):
     """The first line of the task that it was started with."""
     title: str = ""
     """The user's own title for that task, if it came from a list."""
+    stop_reason: str = ""
+    """Why we stopped its turn, at the time `interrupted`; empty if we did not."""
+    last_session: Session | None = None
+    """Its session as it was, if we stopped the agent because its task is finished."""
 
 
 class Continuation(NamedTuple):

@@ -27,12 +27,13 @@ Examples:
   sot-tui spawn -- --model opus            pass arguments to the agent
   sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
   sot-tui spawn --task 'add refunds' --when 'after @coupons'   start once that work has passed its check
-  sot-tui spawn --tasks tonight.md --tries 2                   plan the open tasks of a list
+  sot-tui spawn --tasks tonight.md --tries 2 --time-limit 1h   plan the open tasks of a list
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
                      [--attach PATH] [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
        sot-tui spawn [FOLDER] [--task TEXT] [--tasks FILE] [--when WHEN] [--tries N] [--review] [--dry-run] [--yes]
-                     [--run WAY] [--nested AS] [--skip LINES] [--keep LINES] [--show LINE] [--commands]
+                     [--time-limit TIME] [--run WAY] [--nested AS] [--skip LINES] [--keep LINES] [--show LINE]
+                     [--commands]
 
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or your own (docs/reference/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
@@ -45,7 +46,7 @@ The second form plans tasks, each in a new worktree (docs/guide/unattended.md). 
 A list is shown first, and a terminal asks unless --yes.
 Its options: docs/reference/input.md.
 """
-_PLANNING = ("--tasks", "--when", "--tries", "--review", "--dry-run", "--commands")
+_PLANNING = ("--tasks", "--when", "--tries", "--time-limit", "--review", "--dry-run", "--commands")
 _READING = ("--run", "--nested", "--skip", "--keep", "--show")
 
 

@@ -22,7 +22,7 @@ from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import search
 from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
-from sot_tui.engine.planned import recovery
+from sot_tui.engine.planned import recovery, resources
 from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.requests import pending as requests
 from sot_tui.engine.rows import capsule_protocol, emulation, run_folder
@@ -54,6 +54,7 @@ LIMITS = {
     "Prompt": [prompt_commands.PROMPT_CHARS],
     "Retries after an overload or a lost connection": [auto_continue.MAX_RETRIES, auto_continue.FIRST_RETRY_SECS],
     "Planned tasks": [planned.MAX_TASKS, planned.MAX_TASK_CHARS],
+    "Free space for a planned task": [resources.MIN_DISK_BYTES, resources.MIN_FILES, resources.MIN_MEMORY_BYTES],
     "Reboots or kills of a planned task": [recovery.MAX_RESTARTS],
     "Attachment": [attachments.ATTACHMENT_BYTES, attachments.ATTACHMENTS_LIMIT],
     "Quoted issue": [completions.ISSUE_CHARS],

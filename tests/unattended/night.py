@@ -48,6 +48,12 @@ class Night:
         self.machine.write(".local/bin/claude", f"#!{sys.executable}{script}").chmod(0o755)
         self.machine.write("heard", "")
 
+    def use_script_with_conversation(self):
+        """Like `use_script_as_agent`, but it can be interrupted and resumed."""
+        script = Path(__file__).with_name("scripted_claude.py").read_text()
+        self.machine.write(".local/bin/claude", f"#!{sys.executable} -IS\n{script}").chmod(0o755)
+        self.machine.write("heard", "")
+
     def heard(self):
         return [line.strip('" ') for line in (self.machine.home / "heard").read_text().splitlines()]
 

@@ -1,10 +1,13 @@
 """Planning in the start form, and a planned task's keys, in a real terminal."""
 
 import json
+import os
 import time
 
 import pytest
 
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.planned.task_file import read_task_file
 from tests.support.machine import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
@@ -31,7 +34,8 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     window.wait_for_text("left out: by you")
     window.press("d")
     window.wait_for_text("Plan 1 task in shop?")
-    window.press("d", "m", "r")
+    window.wait_for_text("1h of work for each task")
+    window.press("w", "d", "m", "r")
     window.wait_for_text("in order, each on top")
     window.wait_for_text("auto mode")
     window.press("PgDn", "Up", "t")
@@ -44,6 +48,8 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     night.wait_for(touch="after shop/late")
     assert list(night.states()) == ["late", "touch", "echo-b-x"]
     window.wait_for_text("enter edit")
+    planned = read_task_file(get_current_comm_home(), os.environ).planned
+    assert {task.time_limit for task in planned.values()} == {0, 7200}
 
     window.press("K")
     until(lambda: next(iter(night.states())) == "touch", night.states)

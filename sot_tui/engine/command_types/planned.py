@@ -23,6 +23,8 @@ class TaskPlan(CommandResult):
     warnings: tuple[PlanWarning, ...] = ()
     reading: ListReport | None = None
     shown_text: str = ""
+    time_limit: int | None = None
+    """None from an engine that knows no time limits."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -61,6 +63,8 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """Attach the files that the tasks refer to, where they are not committed."""
     shown: int = 0
     """The task whose whole text to return, counted from 1."""
+    time_limit: int | None = None
+    """Each task's seconds of work; 0 for no limit, and None for the setting."""
 
 
 @frozen
@@ -81,3 +85,10 @@ class CancelTask(Command[CommandOutcome], name="cancel_task", if_refused="nothin
     id: str
     whole_list: bool = False
     """Also remove the other tasks of its list that have not started."""
+
+
+@frozen
+class EnterTask(Command[CommandOutcome], name="enter_task"):
+    """Keep a planned task's agent running, as the user enters its terminal. Resume it if it was stopped as finished."""
+
+    row: str

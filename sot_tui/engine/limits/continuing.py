@@ -98,6 +98,9 @@ class UsageLimitHandler:
             resumed = await rows.restarts.restart_agent(row.id, caller_pid)
             if isinstance(resumed, TerminalRequestRefused):
                 return CommandOutcome(good=False, sentence=resumed.sentence)
+            queue = (await self._prompts.wait_until_running()).queues.get(agent.queue_key)
+            if queue and queue.prompts[0].first_task and not queue.paused:  # it never began
+                return CommandOutcome(good=True)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
         now, session = self._core.home.clock.now(), agent.evidence.session

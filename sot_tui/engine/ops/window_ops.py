@@ -61,7 +61,8 @@ async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
 
 async def get_terminals(context: OpContext, _request: OpRequest) -> OpReply:
     """Return the agent terminals (rows), for sot-tui's own command-line commands."""
-    return OpReply({"rows": list(context.client.fleet.rows.values())})
+    rows = context.client.fleet.rows.values()
+    return OpReply({"rows": [row._replace(last_session=json_values.encode_value(row.last_session)) for row in rows]})
 
 
 async def get_agent_requests_awaiting_user(context: OpContext, request: OpRequest) -> OpReply:

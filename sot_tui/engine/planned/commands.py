@@ -11,7 +11,16 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import CancelTask, ChangeTask, CommandOutcome, EventTopic, PlanTasks, TaskPlan
+from sot_tui.engine.client import (
+    CancelTask,
+    ChangeTask,
+    CommandOutcome,
+    EnterTask,
+    EventTopic,
+    PlanTasks,
+    ResumeRow,
+    TaskPlan,
+)
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.conditions.judge import ConditionJudge
 from sot_tui.engine.features import add_service
@@ -61,6 +70,8 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         if command.id in store.contents.plans:
             return TaskPlan(good=True, sentence="These tasks were already planned")
         parse_tries(str(command.tries))
+        if command.time_limit is None:
+            command = replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
         login = _find_login_folder(command, environ)
         when = await context.get(ConditionJudge).resolve(
             command.when, plan=UsagePlan(command.agent, login), preview=command.preview
@@ -94,7 +105,8 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     if command.review:
         how += " After a pass, the task and its code go to the reviewer's provider."
     shown = tasks[command.shown - 1].text if 0 < command.shown <= len(tasks) else ""
-    return TaskPlan(True, how, tuple(task._replace(text=task.title) for task in tasks), warnings, draft.reading, shown)
+    titled = tuple(task._replace(text=task.title) for task in tasks)
+    return TaskPlan(True, how, titled, warnings, draft.reading, shown, tasks[0].time_limit)
 
 
 def _find_login_folder(command: PlanTasks, environ: Mapping[str, str]) -> str:
@@ -150,6 +162,17 @@ async def _cancel_task(context: CommandContext, command: CancelTask) -> CommandO
     return CommandOutcome(good=True, sentence=f"Cancelled {what}")
 
 
+@command_handler(EnterTask, rescan=False)
+async def _enter_task(context: CommandContext, command: EnterTask) -> CommandOutcome:
+    if (row := context.core.fleet.rows.get(command.row)) and row.last_session:
+        outcome = await context.run_command(ResumeRow(command.row))
+        if not outcome.good:
+            return outcome
+    async with _open_store(context) as store:
+        await store.mark_entered(command.row)
+    return CommandOutcome(good=True)
+
+
 async def _run_planned_tasks(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     store = core.get(TaskStore)
     async with store:
@@ -160,4 +183,22 @@ async def _run_planned_tasks(core: EngineCore, mark_healthy: Callable[[], None])
     await TaskScheduler(core).run(mark_healthy)
 
 
+async def _enforce_time_limits(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    mark_healthy()
+    await core.get(TaskStore).has_had_tasks.wait()
+    from sot_tui.engine.planned.time_limits import TimeLimits  # noqa: PLC0415  (as above)
+
+    await TimeLimits(core).run(mark_healthy)
+
+
+async def _stop_finished_agents(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    mark_healthy()
+    await core.get(TaskStore).has_had_tasks.wait()
+    from sot_tui.engine.planned.resting import FinishedAgentStopper  # noqa: PLC0415  (as above)
+
+    await FinishedAgentStopper(core).run(mark_healthy)
+
+
 add_service("planned tasks", _run_planned_tasks)
+add_service("time limits", _enforce_time_limits)
+add_service("finished tasks", _stop_finished_agents)

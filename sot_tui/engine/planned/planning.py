@@ -122,6 +122,7 @@ def _build_tasks(
         review=request.review,
         name=request.name * is_single,
         planned_at=now,
+        time_limit=max(0, request.time_limit or 0),
     )
     tasks: list[PlannedTask] = []
     for text, parent, title, *_ in listed:

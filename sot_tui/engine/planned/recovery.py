@@ -125,6 +125,8 @@ def _has_result(stored: StoredTask, agent: AgentView, now: float) -> bool:
 
 
 def _choose_step(stored: StoredTask, agent: AgentView, row: RowSnapshot, now: float) -> _Step | None:
+    if row.stop_reason:  # it waits for the user, also after a reboot
+        return None
     if agent.ended:
         return _Step.RESTART if row.interrupted else None
     state, is_new_run = agent.status(now).state, row.started != stored.run_started

@@ -6,11 +6,13 @@ It compares the wall clock at each poll and sets no timer for a task, so sleep a
 from __future__ import annotations
 
 import asyncio
-from functools import cache
+from functools import cache, partial
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from sot_tui.base import paths
 from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
+from sot_tui.engine.planned import resources
 from sot_tui.engine.planned.recovery import TaskRecovery
 from sot_tui.engine.planned.starting import TaskStart
 from sot_tui.engine.planned.store import TaskStore
@@ -20,6 +22,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import permissions, readiness
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING
+from sot_tui.fleet.planned.values import STARTING_NOTE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import UsagePlan, format_local_time
 
@@ -41,6 +44,9 @@ class TaskScheduler:
         self._clock, self._changed = core.home.clock, asyncio.Event()
         self._jobs: dict[str, asyncio.Task[None]] = {}
         """The starts that are under way, by task."""
+        self._shortages: dict[str, str] = {}
+        """What is short for a task, by project."""
+        self._measured_at = float("-inf")
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         core, recovery = self._core, TaskRecovery(self._core)
@@ -73,11 +79,21 @@ class TaskScheduler:
 
     async def _start_due_tasks(self) -> None:
         waiting = self._list_tasks(WAITING)
+        await self._measure_resources(waiting)
         if changed := [new for old, new in zip(waiting, self._decide(waiting), strict=True) if new is not old]:
             await self._store.save(*changed)
         for stored in self._list_tasks(STARTING):
             if stored.task.id not in self._jobs:
                 self._jobs[stored.task.id] = asyncio.create_task(TaskStart(self._core, stored).run())
+
+    async def _measure_resources(self, waiting: list[StoredTask]) -> None:
+        core, folders = self._core, {stored.task.project: stored.task.folder for stored in waiting}
+        if folders.keys() - self._shortages.keys() or self._clock.monotonic() > self._measured_at + POLL_SECS / 2:
+            state, self._measured_at = paths.tui_state_folder(core.environ), self._clock.monotonic()
+            self._shortages = {
+                project: await core.pool.run(partial(resources.describe_shortage, (project, folder, state)))
+                for project, folder in folders.items()
+            }
 
     def _decide(self, waiting: list[StoredTask]) -> list[StoredTask]:
         """Return each waiting task as it is to be: starting, or with what it waits for."""
@@ -91,11 +107,13 @@ class TaskScheduler:
             verdict = ConditionVerdict() if task.when.folder in unstarted else judge(task.when)
             if verdict.is_met and task.when.kind and (reason := self._explain_permission_hold(task, running)):
                 verdict = ConditionVerdict(obstacle=reason)
+            if verdict.is_met and task.when.kind and (shortage := self._shortages[task.project]):
+                verdict = ConditionVerdict(obstacle=shortage)
             note = verdict.obstacle and f"held: {verdict.obstacle}"
             if verdict.is_met and not (note := task.when.kind and describe_limit(task.agent, stored.login)):
                 free -= 1
                 if free >= 0 or not task.when.kind:
-                    starting = task._replace(note="starting", is_held=False, held_since=0.0)
+                    starting = task._replace(note=STARTING_NOTE, is_held=False, held_since=0.0)
                     decided.append(stored._replace(task=starting, stage=STARTING, verdict=verdict))
                     continue
                 note = "next" if free == -1 else "" if task.when.kind == IN_TURN else "in turn"

@@ -10,11 +10,11 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned import task_file
-from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask, TaskFileContents
+from sot_tui.fleet.planned.task_file import RUNNING, STARTING, KeptEnvironment, StoredTask, TaskFileContents
 from sot_tui.fleet.planned.task_list import fingerprint
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Container, Iterable, Mapping
 
     from sot_tui.engine.core import EngineCore
 
@@ -29,7 +29,7 @@ class TaskStore:
         self._contents: TaskFileContents | None = None
         self.tasks: Mapping[str, StoredTask] = {}
         """By id, in the order of the list."""
-        self.has_had_tasks = asyncio.Event()
+        self.has_had_tasks, self.changed = asyncio.Event(), asyncio.Event()
         self.inherited_at = float("-inf")
         """The monotonic time at which tasks were found on disk."""
 
@@ -64,7 +64,24 @@ class TaskStore:
         finished = (*self.contents.finished, *map(self._summarize, ran))[-_REMEMBERED_TASKS:]
         plans = (*self.contents.plans, plan)[-_REMEMBERED_PLANS:] if plan else self.contents.plans
         ordered = tuple(sorted(tasks.values(), key=lambda stored: stored.task.position))
-        contents = TaskFileContents(ordered, plans, finished)
+        await self._write(TaskFileContents(ordered, plans, finished))
+
+    async def mark_entered(self, row: str) -> None:
+        tasks, finished = (
+            tuple(one._replace(was_entered=one.was_entered or one.row == row) for one in group)
+            for group in (self.contents.tasks, self.contents.finished)
+        )
+        await self._write(self.contents._replace(tasks=tasks, finished=finished))
+
+    async def forget_terminals_except(self, rows: Container[str]) -> None:
+        """Drop what finished tasks keep for resuming their agents, which also ends the keeper of their variables."""
+        finished = tuple(
+            one if one.row in rows else one._replace(row="", variables=(), environment=KeptEnvironment())
+            for one in self.contents.finished
+        )
+        await self._write(self.contents._replace(finished=finished))
+
+    async def _write(self, contents: TaskFileContents) -> None:
         if contents != self._contents:
             write = partial(task_file.write_task_file, self._core.home, self._core.environ, contents)
             self._contents = None  # after a failure or a cancellation, only the file knows
@@ -74,12 +91,12 @@ class TaskStore:
     def _summarize(self, stored: StoredTask) -> StoredTask:
         check = self._core.fleet.checks.get(make_terminal_agent_id(stored.row))
         commit = check.commit if check and check.state is not CheckState.NO_CHANGES else ""
-        return StoredTask(
-            stored.task._replace(text=""), keys=stored.keys or (fingerprint(stored.task.text),), commit=commit
-        )
+        keys = stored.keys or (fingerprint(stored.task.text),)
+        return stored._replace(task=stored.task._replace(text=""), keys=keys, commit=commit)
 
     def _publish(self, contents: TaskFileContents) -> None:
         self._contents, self.tasks = contents, {stored.task.id: stored for stored in contents.tasks}
         self._core.update_fleet(planned=contents.planned)
-        if self.tasks:
+        self.changed.set()
+        if self.tasks or any(stored.row for stored in contents.finished):
             self.has_had_tasks.set()

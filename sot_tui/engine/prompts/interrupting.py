@@ -55,7 +55,8 @@ class TurnInterrupter:
         sentence = f"Stopped {name}" if stopped else f"{name} has no turn to stop"
         if going_on := self._describe_background_work(agent):
             sentence += f". Still running in the background: {going_on}"
-        return sentence + (". Its queue is paused" if agent.queue_key in queues.queues else "")
+        queue = queues.queues.get(agent.queue_key)
+        return sentence + (". Its queue is paused" if queue and queue.paused else "")
 
     async def stop_background_work(self, agent: AgentView) -> None:
         """End the sub-agents and background commands that outlive a stopped turn. Raises RefusedError."""
@@ -74,6 +75,8 @@ class TurnInterrupter:
         return ", ".join("a command" if part.command else "a sub-agent" for part in left)
 
     async def _stop_turn(self, agent: AgentView, queues: PromptQueueStore) -> bool:
+        if agent.is_resting or agent.is_setting_up:
+            return False
         route, key = self._choose_route(agent), agent.queue_key
         # Before the interrupt, or else a turn that ends meanwhile would start the next prompt.
         await queues.update_queue(key, hold_after_interrupt)

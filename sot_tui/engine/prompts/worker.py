@@ -8,7 +8,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.client import EventTopic
+from sot_tui.engine.client import EventTopic, ResumeRow
+from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.continue_records import ContinueRecords
 from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
@@ -89,6 +90,12 @@ class PromptQueueWorker:
             await self._publish_waiting_reason(NOT_RUNNING if prompt.first_task else "", agent)
             if not prompt.first_task:  # a first task waits for the agent's restart
                 await self._queues.update_queue(self._key, _hold_after_agent_ended)
+            return TICK_SECS
+        if agent.is_resting or agent.is_setting_up:
+            self.readiness = PromptReadiness(busy=True)
+            await self._publish_waiting_reason("", agent)
+            if agent.is_resting and not prompt.when.kind and (prompt.skips_pause or not queue.paused):
+                await CommandContext(self._core).run_command(ResumeRow(agent.workspace_id))
             return TICK_SECS
         prompt_route = self._routes.choose_route(agent, prompt)
         self.readiness = await self._check_readiness(agent, prompt_route)

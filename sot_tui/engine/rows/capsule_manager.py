@@ -25,6 +25,7 @@ from sot_tui.engine.rows import (
     capsule_start,
     environment_origin,
     last_screen,
+    last_session,
     launch,
     orphans,
     planned_environment,
@@ -105,9 +106,9 @@ class CapsuleManager:
         )
 
     async def resolve_restart_environment(self, row: Row, caller_pid: int) -> Mapping[str, str]:
-        """A planned task that we restart by ourselves gets what it was planned with."""
+        """A planned task that we restart or have stopped by ourselves gets what it was planned with."""
         find = partial(planned_environment.find_for_terminal, self._home, self._environ, row.id)
-        planned = None if caller_pid else await self._starting(find)
+        planned = None if caller_pid and not row.last_session else await self._starting(find)
         return planned or await self.resolve_agent_environment(caller_pid)
 
     async def read_shell(self, environ: Mapping[str, str], row: Row | NewTerminalSpec) -> agent_shell.AgentShell:
@@ -121,7 +122,7 @@ class CapsuleManager:
         The caller holds the terminal's lock.
         """
         row = managed.row
-        self._table.update(managed, phase=TerminalPhase.STARTING, activation_error="")
+        self._table.update(managed, phase=TerminalPhase.STARTING, activation_error="", last_session=None)
         run = generate_run_id(self._home.clock.now(), secrets.token_bytes(10))
         columns, lines = capsule_start.choose_initial_terminal_size(managed.size)
         managed.environ = managed.environ or await self.resolve_restart_environment(row, 0)
@@ -170,7 +171,7 @@ class CapsuleManager:
         An agent that has ended is not restarted.
         """
         async with managed.lock:
-            folder = self._get_terminal_state_folder(managed)
+            folder = self.get_terminal_state_folder(managed)
             if self._table.by_id.get(managed.row.id) is not managed:
                 return  # the row was removed in the meantime
             try:
@@ -214,7 +215,7 @@ class CapsuleManager:
                 managed.poll_now.set()
                 await asyncio.sleep(EXIT_POLL_SECS)
                 return None
-            folder = self._get_terminal_state_folder(managed)
+            folder = self.get_terminal_state_folder(managed)
             if await self._blocking(lambda: capsule_start.is_terminal_lock_held(self._home.disk, folder)):
                 self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
                 return None
@@ -226,7 +227,7 @@ class CapsuleManager:
             managed.crashes.popleft()
         if len(managed.crashes) >= len(self.crash_pauses):
             # A row that is no longer restarted releases its handle, so its agent must be gone first.
-            home, folder = self._home, self._get_terminal_state_folder(managed)
+            home, folder = self._home, self.get_terminal_state_folder(managed)
             orphan_error = await self._starting(
                 lambda: orphans.stop_orphaned_agent(home.disk, home.clock, home.procs, folder)
             )
@@ -269,7 +270,7 @@ class CapsuleManager:
         await self.disconnect(managed)
         try:
             client = await CapsuleClient.open(
-                paths.capsule_socket_path(self._get_terminal_state_folder(managed)), RESPONSE_TIMEOUT_SECS
+                paths.capsule_socket_path(self.get_terminal_state_folder(managed)), RESPONSE_TIMEOUT_SECS
             )
         except CapsuleVersionMismatch:
             self._table.update(managed, phase=TerminalPhase.FOREIGN)
@@ -328,6 +329,9 @@ class CapsuleManager:
         # A shell exits with the status of its last command, so a non-zero status is not a crash.
         failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
         crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}
+        if record.reason == last_session.REASON and not managed.row.last_session:
+            session = await self._blocking(lambda: last_session.read(self._home.disk, folder, row.run))
+            self._table.update(managed, last_session=session)
         self._table.update(
             managed,
             phase=TerminalPhase.ENDED,
@@ -361,7 +365,7 @@ class CapsuleManager:
         if not managed.row.run:  # not polled yet, or never started
             try:
                 run = await self._blocking(
-                    lambda: run_folder.read_current_run_id(self._home.disk, self._get_terminal_state_folder(managed))
+                    lambda: run_folder.read_current_run_id(self._home.disk, self.get_terminal_state_folder(managed))
                 )
             except UnreadableError as unreadable:
                 return unreadable.message
@@ -394,7 +398,7 @@ class CapsuleManager:
         await self.disconnect(managed)
         if managed.row.phase is not TerminalPhase.ENDED:
             # The capsule was killed before recording an exit, so the agent may have outlived it.
-            home, folder = self._home, self._get_terminal_state_folder(managed)
+            home, folder = self._home, self.get_terminal_state_folder(managed)
             orphan_error = await self._starting(
                 lambda: orphans.stop_orphan_and_record_exit(home.disk, home.clock, home.procs, folder, reason)
             )
@@ -409,7 +413,7 @@ class CapsuleManager:
 
         The lock file tells, because the process holds the terminal's lock for as long as it lives.
         """
-        folder = self._get_terminal_state_folder(managed)
+        folder = self.get_terminal_state_folder(managed)
         if await self._blocking(lambda: capsule_start.is_terminal_lock_held(self._home.disk, folder)):
             return False
         await self._update_phase_from_run_record(managed)
@@ -420,5 +424,5 @@ class CapsuleManager:
         if client is not None:
             await client.close()
 
-    def _get_terminal_state_folder(self, managed: ManagedTerminal) -> str:
+    def get_terminal_state_folder(self, managed: ManagedTerminal) -> str:
         return paths.row_folder(self._environ, managed.row.id)

@@ -94,9 +94,10 @@ def restore_environment(
 
 
 def find_for_terminal(home: CommHome, engine_env: Mapping[str, str], row: str) -> dict[str, str] | None:
-    """Return the environment of the unfinished planned task that runs in a terminal, if there is one."""
+    """Return the environment of the planned task in a terminal, if there is one."""
     with suppress(SotError):
-        for stored in task_file.read_task_file(home, engine_env).tasks:
+        contents = task_file.read_task_file(home, engine_env)
+        for stored in (*contents.tasks, *contents.finished):
             if stored.row == row:
                 return restore_environment(home, engine_env, stored)[0]
     return None

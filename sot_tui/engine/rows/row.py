@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Container
 
     from sot_tui.agents.conversations import PastConversation
+    from sot_tui.agents.sessions.session import Session
 
 
 class TerminalPhase(Enum):
@@ -90,6 +91,8 @@ class Row:
     """The conversation to resume at the next start. Not saved."""
     notes: tuple[str, ...] = ()
     """What the last start could not take from the user's shell. Not saved."""
+    last_session: Session | None = None
+    """See `RowSnapshot.last_session`. It is saved with the run."""
 
     @property
     def cwd(self) -> str:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.command_types.rows import ResumeCommandLine
-from sot_tui.engine.rows import environment_origin, launch
+from sot_tui.engine.rows import environment_origin, last_session, launch
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
     Row,
@@ -20,6 +20,7 @@ from sot_tui.work.project_environment import strip_other_project_variables
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.capsule_manager import CapsuleManager
@@ -47,6 +48,22 @@ class RowRestarts:
             managed.size = size or managed.size
             refused = await self._capsules.start_capsule(managed, resumes=bool(managed.row.run))
         return refused or managed.row
+
+    async def rest_agent(self, key: str, session: Session, is_still_finished: Callable[[], bool]) -> None:
+        """Stop an agent so that it stays listed with its session until it is restarted."""
+        if (managed := self._table.find(key)) is None:
+            return
+        async with managed.lock:
+            session = session._replace(pid=0, door="", maybe_left=False, unseen=False)
+            folder = self._capsules.get_terminal_state_folder(managed)
+            try:
+                await self._blocking(partial(last_session.write, self._home.disk, folder, managed.row.run, session))
+            except OSError:
+                return
+            if is_still_finished():
+                self._table.update(managed, last_session=session)  # from here on, a prompt waits for a restart
+                if await self._capsules.stop_agent_and_verify_exit(managed, last_session.REASON):
+                    self._table.update(managed, last_session=None)
 
     async def change_account(
         self, key: str, account: str, caller_pid: int, copy_conversation: Callable[[Mapping[str, str]], None]

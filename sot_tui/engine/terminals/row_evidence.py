@@ -99,6 +99,8 @@ class TerminalStateTracker:
         return tuple(
             self._build_terminal_state(row)._replace(
                 interrupted=self.turns.get_interrupted_turn_start(row),
+                stop_reason=self.turns.get_stop_reason(row.id),
+                last_session=row.last_session,
                 started=row.started_at,
                 task=row.task,
                 title=row.title,
@@ -119,6 +121,9 @@ class TerminalStateTracker:
         )
         ending = (row.ended, row.activation_error, row.crashed)
         run, is_agent = self._runs.get(row.id), row.agent != catalog.SHELL.key
+        if row.last_session:
+            report = self.turns.report_last_turn(row.id, row.last_session.finished)
+            return RowSnapshot(*identity, *ending, row.ended_at, report=report, folder=row.folder, is_agent=True)
         if run is None or (row.phase not in RUNNING_PHASES and row.phase is not TerminalPhase.ENDING):
             return RowSnapshot(
                 *identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent
@@ -127,7 +132,7 @@ class TerminalStateTracker:
         if is_agent and run.id == row.run:
             if run.table.reports_done:
                 report = self.turns.carry_over_unseen_turn(row, report)
-            self.turns.record_turn_start_or_end(row, run.report.state or run.screen.state)
+            self.turns.record_turn_start_or_end(row, run.report if run.report.state else run.screen)
         runs = "" if run.table is ANY_AGENT or run.running is not None else run.table.key
         state = RowSnapshot(*identity, *ending, run.since, run.running, report, run.screen, row.folder, row.beside)
         return state._replace(is_agent=is_agent, runs=runs)

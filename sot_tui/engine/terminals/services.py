@@ -165,6 +165,11 @@ class TerminalServices:
 
         await record_conversation_switches(self._core, mark_healthy)
 
+    def mark_stopped(self, row: str, reason: str) -> None:
+        if self._evidence is not None:
+            self._evidence.turns.mark_stopped(row, reason)
+            self._publish_terminal_states(self._evidence.get_terminal_states())
+
     def forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:
             self._evidence.turns.forget_unseen_turn(row)

@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING, StatusReport
+from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, SETTING_UP, WORKING, StatusReport
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
@@ -34,22 +34,28 @@ class UnfinishedTurnStore:
         self._file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/turns.json")
         self._turns: _Turns = {}
         self._unseen: _Turns = {}
+        self._stopped: _Turns = {}
+        """For each terminal whose turn we have stopped, the reason and the time."""
         self._saving: asyncio.Task[None] | None = None
 
     async def load(self) -> None:
         """Load the saved record of which agents were in the middle of a turn when the last engine stopped."""
-        known = (self._turns, self._unseen)
-        self._turns, self._unseen = await self._blocking(lambda: self._file.read_or_default(_parse_turns, known))
+        known: tuple[_Turns, ...] = (self._turns, self._unseen, self._stopped)
+        stored = await self._blocking(lambda: self._file.read_or_default(_parse_turns, known))
+        self._turns, self._unseen, self._stopped = stored
 
     async def close(self) -> None:
         """Wait until any save of the unfinished turns has completed."""
         if self._saving:
             await self._saving
 
-    def record_turn_start_or_end(self, row: Row, state: str) -> None:
+    def record_turn_start_or_end(self, row: Row, report: StatusReport) -> None:
         """Record the start or end of a turn, based on the state that an agent reports."""
         if row.phase is not TerminalPhase.READY:
             return
+        state = report.state
+        if report.kind == SETTING_UP and row.id in self._stopped and report.since > self._stopped[row.id][1]:
+            self._update(self._turns, self._unseen, _without(self._stopped, row.id))
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
         if state == WORKING and not in_this_run:
             self._update({**self._turns, row.id: (row.run, self._home.clock.now())}, self._unseen)
@@ -67,42 +73,58 @@ class UnfinishedTurnStore:
             self.forget_unseen_turn(row.id)
         return report
 
+    def report_last_turn(self, row_id: str, finished: float) -> StatusReport:
+        """Return what an agent that was stopped after a finished turn would still report."""
+        run, since = self._unseen.get(row_id, ("", finished))
+        return StatusReport(DONE if run else IDLE, source=REPORT, since=since)
+
+    def mark_stopped(self, row_id: str, reason: str) -> None:
+        """Count a turn that we stop as interrupted, until `forget_interrupted_turn` or a new set-up."""
+        _, since = self._stopped.get(row_id, ("", self._home.clock.now()))
+        self._update(self._turns, self._unseen, {**self._stopped, row_id: (reason, since)})
+
+    def get_stop_reason(self, row_id: str) -> str:
+        return self._stopped.get(row_id, ("", 0.0))[0]
+
     def forget_unseen_turn(self, row_id: str) -> None:
         self._update(self._turns, _without(self._unseen, row_id))
 
     def forget_interrupted_turn(self, row: Row | None) -> None:
         """Clear the record that an agent's last turn was interrupted. A turn still in progress stays recorded."""
         if row and self.get_interrupted_turn_start(row):
-            self._update(_without(self._turns, row.id), self._unseen)
+            self._update(_without(self._turns, row.id), self._unseen, _without(self._stopped, row.id))
 
     def forget_all_terminals_except(self, row_ids: Collection[str]) -> None:
         """Forget the recorded turns of every agent terminal (row) whose id is not among the given ones."""
-        self._update(
-            *({row: turn for row, turn in kept.items() if row in row_ids} for kept in (self._turns, self._unseen))
-        )
+        records = (self._turns, self._unseen, self._stopped)
+        self._update(*({row: turn for row, turn in kept.items() if row in row_ids} for kept in records))
 
     def get_interrupted_turn_start(self, row: Row) -> float:
         """Return the start time of the turn that was interrupted when the agent's process ended; 0 if there is none."""
+        if row.id in self._stopped:
+            return self._stopped[row.id][1]
         run, since = self._turns.get(row.id, ("", 0.0))
         return since if row.run and (run != row.run or row.phase in FINAL_PHASES) else 0.0
 
-    def _update(self, turns: _Turns, unseen: _Turns) -> None:
-        if (turns, unseen) != (self._turns, self._unseen):
-            self._turns, self._unseen = turns, unseen
+    def _update(self, turns: _Turns, unseen: _Turns, stopped: _Turns | None = None) -> None:
+        records = (turns, unseen, self._stopped if stopped is None else stopped)
+        if records != (self._turns, self._unseen, self._stopped):
+            self._turns, self._unseen, self._stopped = records
             if self._saving is None or self._saving.done():
                 self._saving = asyncio.create_task(self._save(), name="sot-turns")
 
     async def _save(self) -> None:
         saved = None
-        while saved != (fields := encode_value({"turns": self._turns, "unseen": self._unseen})):
+        while saved != (fields := {"turns": self._turns, "unseen": self._unseen, "stopped": self._stopped}):
             saved = fields
             with suppress(OSError):  # the next change tries again
-                await self._blocking(partial(self._file.write, fields, _parse_turns))
+                await self._blocking(partial(self._file.write, encode_value(fields), _parse_turns))
 
 
 def _without(turns: _Turns, row_id: str) -> _Turns:
     return {row: turn for row, turn in turns.items() if row != row_id}
 
 
-def _parse_turns(fields: dict[str, Any]) -> tuple[_Turns, _Turns]:
-    return decode_stored(_Turns, fields["turns"]), decode_stored(_Turns, fields.get("unseen", {}))
+def _parse_turns(fields: dict[str, Any]) -> tuple[_Turns, ...]:
+    stored = (fields["turns"], fields.get("unseen", {}), fields.get("stopped", {}))
+    return tuple(decode_stored(_Turns, turns) for turns in stored)

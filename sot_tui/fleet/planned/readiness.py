@@ -42,6 +42,8 @@ def has_work_ahead(agent: AgentView, now: float) -> bool:
     status = agent.status(now)
     if status.state is State.WORKING:
         return not status.is_doubted
+    if agent.is_setting_up:
+        return True
     if status.state is State.BLOCKED or agent.ended or agent.stuck_queue:
         return False
     is_undecided = status.is_temporary_stop and now < (status.since or 0.0) + _DECISION_SECS

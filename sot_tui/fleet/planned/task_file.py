@@ -57,6 +57,10 @@ class StoredTask(NamedTuple):
     environment: KeptEnvironment = KeptEnvironment()
     lacks: str = ""
     """Why it was held for its environment. If the user starts it all the same, this is no obstacle."""
+    worked: float = 0.0
+    """The seconds that count towards its time limit."""
+    was_entered: bool = False
+    """The user has entered its terminal, so its agent is left running."""
 
 
 class TaskFileContents(NamedTuple):

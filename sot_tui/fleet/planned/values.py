@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base.clock import format_duration
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.git.check import MAX_TRIES
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.user_input import parse_seconds
 from sot_tui.fleet.planned.conditions import NOW, StartCondition, format_condition
 
 if TYPE_CHECKING:
@@ -18,6 +20,7 @@ MAX_TASKS = 500
 MAX_TASK_CHARS = 2_000_000
 """For all planned tasks together, because they share one file."""
 TITLE_CHARS = 200
+STARTING_NOTE = "starting"
 
 
 class PlannedTask(NamedTuple):
@@ -50,6 +53,8 @@ class PlannedTask(NamedTuple):
     """Since when it needs the user; 0 if it does not."""
     list_title: str = ""
     """Its heading, bold lead or first line in the user's list. Its agent keeps it, as `RowSnapshot.title`."""
+    time_limit: int = 0
+    """The seconds that it may work before it is stopped; 0 for no limit."""
 
     @property
     def has_worktree(self) -> bool:
@@ -109,3 +114,15 @@ def parse_tries(text: str) -> int:
     if text.strip() not in {"", *map(str, range(MAX_TRIES + 1))}:
         raise UsageError(f"the tries are a number up to {MAX_TRIES}")
     return int(text.strip() or 0)
+
+
+def parse_time_limit(text: str) -> int:
+    """Return the seconds of a limit, or 0 for `none`. Raises UsageError, also for a number with no unit."""
+    secs = 0 if text in {"none", "0"} else None if text.strip().isdigit() else parse_seconds(text)
+    if secs is None:
+        raise UsageError("give the time limit as in 45m, 2h or 1h30m, or none")
+    return secs
+
+
+def format_time_limit(secs: int) -> str:
+    return format_duration(secs).removesuffix(" 00m") if secs else "none"

@@ -69,7 +69,7 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
             doubtful=True,
         )
     row = agent.row
-    if row is not None and state is not State.ENDED and row.phase not in ACTIVE_PHASES:
+    if row is not None and state is not State.ENDED and row.phase not in ACTIVE_PHASES and not agent.is_resting:
         summary = " · ".join(filter(None, (row.phase, row.error, summary)))
     summary = " · ".join(filter(None, (describe_pull_request_updates(agent, state), summary)))
     dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))

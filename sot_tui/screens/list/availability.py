@@ -229,7 +229,7 @@ class ActionAvailability:
             explain = wording.explain_how_to_end_external_agent if name == "end" else wording.describe_where_agent_runs
             return "" if is_possible else explain(line)
         if name == "run_again" and not agent.ended:
-            return f"{line.caption} is still running"
+            return f"{key_label_for('open')} resumes it" if agent.is_resting else f"{line.caption} is still running"
         return (
             f"{line.caption} has ended. Press {key_label_for('run_again')} to run it again"
             if name == "type" and agent.ended
@@ -248,7 +248,7 @@ class ActionAvailability:
             case "open" | "type" if outside := self._selection.selected_external_session:
                 return jumping.can_jump_to_tmux_pane(self._pane.app, outside)
             case "open":
-                return self._selection.can_type_into_terminal()
+                return self._selection.can_type_into_terminal() or bool(line and line.agent.is_resting)
             case "next_waiting":
                 return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.selected_entry_key
             case "wall":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.engine.client import EnterTask
 from sot_tui.fleet.values import State
 from sot_tui.screens.action_group import ActionGroup, in_worker
 from sot_tui.screens.actions import key_label_for
@@ -39,6 +40,8 @@ class PaneActions(ActionGroup):
         line = self.selection.get_selected_entry_or_raise()
         if line.agent.has_remote_terminal:
             self._screen.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.address))
+        elif line.agent.row and line.agent.check and types:
+            self._enter_task(line, line.agent.row.id)
         elif line.agent.row or not types:
             self.terminal.enter_terminal(types=types)
         elif session := self.selection.selected_external_session:
@@ -50,6 +53,23 @@ class PaneActions(ActionGroup):
         self.action_open(types=False)
 
     action_type, action_to_terminal = action_open, action_scroll_back
+
+    def _enter_task(self, line: AgentListEntry, row: str) -> None:
+        machine = self.window_state.machine_state_for_entry(line)
+
+        async def tell_engine() -> None:
+            outcome = await machine.client.run_command(EnterTask(row))
+            if not line.agent.is_resting:
+                return
+            if not outcome.good:
+                machine.show_command_result(outcome)
+                return
+            await machine.poll_briefly_until_true(self.selection.can_type_into_terminal)
+            if self.selection.identity == line.identity:
+                self.terminal.enter_terminal()
+
+        self.terminal.enter_terminal()  # at once, so that no key that is meant for the agent acts on the list
+        self._screen.start_worker(tell_engine)
 
     @in_worker("jump")
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:

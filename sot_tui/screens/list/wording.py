@@ -120,8 +120,8 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
         news := describe_pull_request_updates(agent, state)
     ):
         text = news if line.why is AttentionReason.FEEDBACK or state is State.ENDED else text
-    elif state is State.INTERRUPTED:
-        text = "Interrupted in the middle of a turn"
+    elif state is State.INTERRUPTED or (state is State.ENDED and agent.evidence.stop_reason):
+        text = _capitalize_first(agent.evidence.stop_reason) or "Interrupted in the middle of a turn"
     elif state is State.ENDED:
         row = agent.row
         text = describe_how_agent_exited(row) if row else ""

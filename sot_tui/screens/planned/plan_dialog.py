@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from textual import on
 from textual.containers import Horizontal, Vertical
@@ -42,6 +42,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
 
+T = TypeVar("T")
+
 _REMEDIES = {
     topics.TRUST: "show its question",
     topics.MODE: "change the mode",
@@ -55,6 +57,8 @@ _REMEDIES = {
     topics.FILES: "attach it to the tasks",
 }
 _LABEL_CELLS, _FRAME_ROWS, _NOTE_ROWS = 14, 8, 3
+_TIME_LIMITS = (3600, 2 * 3600, 4 * 3600, 8 * 3600, 0, 900, 1800)
+"""The first is proposed, unless the settings have one."""
 
 
 class Unplanned(Enum):
@@ -64,7 +68,7 @@ class Unplanned(Enum):
     ONE_TASK = auto()
 
 
-def _cycle(choices: Sequence[str], current: str) -> str:
+def _cycle(choices: Sequence[T], current: T) -> T:
     return choices[(choices.index(current) + 1) % len(choices)] if current in choices else choices[0]
 
 
@@ -118,6 +122,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         selected = self._selected if self._rows else None
         if request.source and plan.reading and plan.reading.source.text:  # what was shown is what gets planned
             request = replace(request, source=request.source._replace(text=plan.reading.source.text))
+        if request.time_limit is None and plan.time_limit is not None:
+            request = replace(request, time_limit=plan.time_limit or _TIME_LIMITS[0])
         self.request, self._plan, self._error = request, plan, ""
         numbers = {task.folder: str(number) for number, task in enumerate(plan.tasks, 1)}
         waits = (task.when._replace(name=numbers.get(task.when.folder, task.when.name)) for task in plan.tasks)
@@ -136,6 +142,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         source, request = self._reading.source, self.request
         settings = [("Run", MEANINGS.get(source.run, ""))] * bool(request.source)
         settings += [("Nested items", MEANINGS.get(source.nested, ""))] * bool(self._reading.first_nested)
+        limit = request.time_limit or 0
+        settings += [("Time limit", topics.format_time_limit(limit) + " of work for each task" * bool(limit))]
         return [*settings, ("Mode", describe_mode(request.agent, request.mode, request.arguments or ()))]
 
     @on(LineList.Moved)
@@ -207,6 +215,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             "leave_out": isinstance(row, ListLine) and row.line,
             "text": isinstance(row, ListLine) and (row.is_task or row.is_step),
             "settle": isinstance(row, PlanWarning),
+            "time_limit": self.request.time_limit is not None,
             "mode": catalog.get_agent_definition(self.request.agent).start_modes,
         }
         return (
@@ -273,6 +282,9 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def action_mode(self) -> None:
         modes = [name for name, _ in catalog.get_agent_definition(self.request.agent).start_modes]
         self._revise(mode=_cycle(["", *modes], self.request.mode))
+
+    def action_time_limit(self) -> None:
+        self._show_plan(replace(self.request, time_limit=_cycle(_TIME_LIMITS, self.request.time_limit)), self._plan)
 
     def action_leave_out(self) -> None:
         row, source = self._selected, self._reading.source

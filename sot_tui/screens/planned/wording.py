@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.agents import arguments, catalog
+from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 
@@ -43,6 +44,7 @@ def format_planned_task(task: PlannedTask, now: float) -> Content:
     wait = task.describe_wait(now)
     choices = ["In a new worktree" if task.has_worktree else "In its folder", shlex.join(task.arguments)]
     choices += [f"up to {task.tries} tries"] * bool(task.tries) + ["then a review"] * task.review
+    choices += [f"time limit {format_time_limit(task.time_limit)}"] * bool(task.time_limit)
     return Content("\n").join(
         [
             show.make_sanitized_content(wait[:1].upper() + wait[1:], "$error" if task.held_since else "b"),

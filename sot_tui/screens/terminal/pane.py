@@ -200,7 +200,8 @@ class AgentPane(Horizontal):
             has_dialog = line.state is State.BLOCKED and not line.agent.answerable_requests(self._window_state.now())
             self.view.has_conversation = not (self.view.is_typing or has_dialog)
             may_replace = self.view.has_conversation or (self.is_entered and not self.view.is_typing)
-            transcript = transcript if may_replace and (self._prefers_conversation or self._scrolled_back) else None
+            is_wanted = self._prefers_conversation or self._scrolled_back or line.agent.is_resting
+            transcript = transcript if may_replace and is_wanted else None
         else:
             self.view.has_conversation = False
         self.shows_conversation = transcript is not None

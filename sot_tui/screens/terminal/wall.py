@@ -51,7 +51,7 @@ def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
     Its machine must be reachable and its terminal running. An agent without a terminal needs an ongoing conversation.
     """
     return not machine.outage and (
-        not line.agent.ended
+        not (line.agent.ended or line.agent.is_resting)
         if line.agent.row
         else line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
     )

@@ -20,7 +20,7 @@ def find_addresses_of_ended_agents(home: CommHome) -> set[str]:
     fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
     if isinstance(fleet, RegistryReadFailed):
         return set()
-    return {agent.address for agent in get_roster(fleet) if agent.is_registered and agent.ended}
+    return {agent.address for agent in get_roster(fleet) if agent.is_registered and (agent.ended or agent.is_resting)}
 
 
 def exclude_from_live_agents(states: list[WorktreeState], ended: set[str]) -> list[WorktreeState]:

@@ -79,6 +79,7 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
     # An older engine refuses a field that it does not know.
     fields |= {"source": encode_value(source)} if source else {}
     fields |= {"commands": True} if args.has_option("--commands") else {}
+    fields |= {"time_limit": topics.parse_time_limit(values["--time-limit"])} if "--time-limit" in values else {}
     with ExitStack() as connections:
         session = (
             connections.enter_context(remote_agents.open_remote_daemon_session(home, machine)) if machine else None
@@ -204,6 +205,12 @@ def _print_plan(plan: _Plan, now: float, machine: str) -> int:
         )
         print_result(f"To be run: {MEANINGS.get(reading.source.run)} (--run).{nested * bool(reading.first_nested)}")
     print_result(sanitize_line(name_machine(plan.sentence, machine), 600))
+    limit = plan.tasks[0].time_limit
+    print_result(
+        f"A task is stopped after {topics.format_time_limit(limit)} of work (--time-limit)."
+        if limit
+        else "There is no time limit, so a task that loops keeps its place (--time-limit 1h)."
+    )
     for warning in sorted(plan.warnings, key=lambda warning: warning.topic in topics.DOUBTS):
         text = sanitize_line(f"{warning.problem}. {_describe_remedy(warning, plan.tasks[0].agent)}", 600)
         if warning.topic in topics.DOUBTS:

@@ -83,11 +83,12 @@ def _set_up_in_terminal(top: str) -> int:
     if not approval.is_approved(git.find_common_git_folder(top), command):
         _report_state(_ASKING)
         command = ask_for_approval(top)
+    code = 0
+    if command:
+        _report_state("idle:kind=setup")  # `SETTING_UP`. As "working", it would count as a turn
+        # This terminal's environment already comes from the shell.
+        code = run_setup(top, command, lambda argv, env: subprocess.call(argv, cwd=top, env=env), asks_shell=False)
     _report_state("clear")
-    if not command:
-        return 0
-    # This terminal's environment already comes from the shell.
-    code = run_setup(top, command, lambda argv, environ: subprocess.call(argv, cwd=top, env=environ), asks_shell=False)
     if code:
         _print(f"Set-up failed (exit {code}). Run again to retry. To change it, {HOW_TO_ANSWER}.")
     return code

@@ -18,7 +18,7 @@ READING = {"look", "mail", "watch", "sessions", "turns", "decisions", "memory"}
 WRITING = {"home", "log", "rows", "wake", "dialogs", "containers", "doors", "prompts", "merges", "notices", "socket"}
 WRITING |= {"link", "notify", "push", "answers", "operator"}
 WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
-WRITING |= {"stay awake", "waiting prompts"}
+WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests"}
 
 
 def test_modules_when_they_register_something_then_the_engine_imports_them():

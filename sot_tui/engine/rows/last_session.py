@@ -1,0 +1,31 @@
+"""Keeps the session of an agent that was stopped because its task is finished: `session.json` in the run's folder."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.sessions.session import Session
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.engine.rows.run_folder import run_folder_path
+
+if TYPE_CHECKING:
+    from sot_tui.base.disk import Disk
+
+REASON = "its task is finished"
+"""Stored as the run's reason, so it is fixed."""
+
+
+def _open_file(disk: Disk, row_folder: str, run: str) -> JsonFile:
+    return JsonFile(disk, f"{run_folder_path(row_folder, run)}/session.json")
+
+
+def write(disk: Disk, row_folder: str, run: str, session: Session) -> None:
+    """Raises OSError."""
+    _open_file(disk, row_folder, run).write(encode_value(session))
+
+
+def read(disk: Disk, row_folder: str, run: str) -> Session | None:
+    """Without a readable file, the agent is listed as ended."""
+    return _open_file(disk, row_folder, run).read_or_default(partial(decode_stored, Session), None)
