@@ -10,7 +10,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
 from sot_tui.agents.prompting import syntax
-from sot_tui.agents.report import NO_REPORT, REPORT
+from sot_tui.agents.report import IDLE, NO_REPORT, REPORT
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 
 CONNECT_SECS = 4.0
 """How long to wait for a plugin or server to connect, after the engine or the agent starts, or its state changes."""
+SESSION_SECS = 0.5
+"""The shorter wait for an idle agent that shows no session, as in a sandbox. A plugin is found only by its session."""
 RECOVER_SECS = 30.0
 """How long to wait for an interrupted delivery's route to reconnect, before its result counts as unknown."""
 LOG_SECS = 5.0
@@ -126,6 +128,8 @@ class PromptRouter:
         report = agent.evidence.best_status_report
         is_expected = channel == PLUGIN or (channel == SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
+        if channel == PLUGIN and session is None and report.source == REPORT and report.state == IDLE:
+            is_expected = self._core.home.clock.now() < max(self._began + CONNECT_SECS, report.since + SESSION_SECS)
         if (
             is_expected
             and not in_container
