@@ -1,6 +1,6 @@
-"""Twenty planned tasks beside the ideal schedule, and the background service at rest with 200 that wait.
+"""Planned tasks: twenty beside the ideal schedule, the memory of 200 finished ones, and the CPU for 200 that wait.
 
-A script plays the agent. It has no plugin, so its prompt waits 4 s for one, in place of a real agent's start.
+A script plays the agent, so the schedule leaves out the time that a real agent takes to start.
 Each task gets a worktree, a set-up and a check.
 """
 
@@ -14,7 +14,8 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from bench.claude import private_machine
-from bench.shared.measure import Figure, read_cpu_time_ns
+from bench.shared.measure import Figure, read_cpu_time_ns, read_memory_mb
+from sot_tui.engine.planned.resting import GRACE_SECS
 from tests.system.live.fake_api import FakeModelApi
 from tests.unattended.night import Night
 
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 _TASKS, _AT_ONCE, _TASK_SECS = 20, 4, 30
-_WAITING, _REST_SECS = 200, 10
+_WAITING, _FINISHED, _REST_SECS = 200, 200, 10
 
 
 def figures(folder: Path) -> Iterator[Figure]:
@@ -32,6 +33,13 @@ def figures(folder: Path) -> Iterator[Figure]:
         name, ideal = f"{_TASKS} tasks of {_TASK_SECS} s, {_AT_ONCE} at a time", _TASKS / _AT_ONCE * _TASK_SECS
         once = cache(partial(_run_tasks, night))  # a warm-up would take as long again
         yield Figure(name, once, lambda: ideal, 1, "<= 1.1", rounds=1, peer="ideal")
+    with _open_night(folder / "finished") as night:
+        night.use_script_with_conversation()
+        night.allow(2 * _AT_ONCE)
+        few = _finish_tasks(night, range(_TASKS))
+        many = _finish_tasks(night, range(_TASKS, _FINISHED))
+        name, peer_name = f"memory after {_FINISHED} finished tasks", f"after {_TASKS}"
+        yield Figure(name, lambda: many, lambda: few, 1, "<= 1.5", rounds=1, peer=peer_name, sample_unit="MB")
     with _open_night(folder / "none") as empty, _open_night(folder / "rest") as night:
         later = time.strftime("%H:%M", time.localtime(time.time() + 7200))
         night.plan_list("".join(f"- a {n}\n  - b {n}\n" for n in range(_WAITING // 2)), "--when", later)
@@ -57,6 +65,15 @@ def _run_tasks(night: Any) -> float:
     while ended.stat().st_size < _TASKS:
         time.sleep(0.5)
     return float(ended.stat().st_mtime - began)
+
+
+def _finish_tasks(night: Any, numbers: range) -> float:
+    """Return the memory of all our processes and agents, once these tasks have passed and nothing more is stopped."""
+    night.plan_list("".join(f"- touch f{n}\n" for n in numbers))
+    while [*night.states().values()].count("passed") < numbers.stop:
+        time.sleep(5)
+    time.sleep(2 * GRACE_SECS)
+    return read_memory_mb(night.machine.pids())
 
 
 def _measure_cpu(night: Any) -> float:

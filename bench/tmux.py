@@ -19,13 +19,13 @@ import uuid
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from itertools import count
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bench.shared.measure import Figure, require_kernel_file
+from bench.shared.measure import Figure, read_memory_mb, require_kernel_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from pathlib import Path
 
 BUILD_LOG_SCRIPT = r"""
 import sys
@@ -103,14 +103,14 @@ def figures(folder: Path) -> Iterator[Figure]:
         ]
         for host in hosts:
             _wait_for_text(partial(_read_screen, host), "ready")
-        ours = partial(_read_memory_mb, [host.pid for host in hosts])
+        ours = partial(read_memory_mb, [host.pid for host in hosts])
         our_log_time = partial(
             _time_build_log, partial(_press_enter, hosts[0]), partial(_read_screen, hosts[0]), count(1)
         )
         theirs, their_log_time = None, None
         if shutil.which("tmux"):
             tmux = stack.enter_context(_run_tmux_server(folder, command))
-            theirs = partial(_read_memory_mb, [int(tmux("display-message", "-p", "#{pid}"))])
+            theirs = partial(read_memory_mb, [int(tmux("display-message", "-p", "#{pid}"))])
             read_screen = partial(tmux, "capture-pane", "-p", "-t", ":0")
             their_log_time = partial(
                 _time_build_log, partial(tmux, "send-keys", "-t", ":0", "Enter"), read_screen, count(1)
@@ -147,13 +147,6 @@ def _run_tmux_server(folder: Path, command: tuple[str, ...]) -> Iterator[Callabl
         yield tmux
     finally:
         tmux("kill-server")
-
-
-def _read_memory_mb(pids: list[int]) -> float:
-    """Return the processes' total proportional set size, in which shared memory counts once."""
-    texts = (Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids)
-    kib = sum(int(line.split()[1]) for text in texts for line in text.splitlines() if line.startswith("Pss:"))
-    return kib * 1024 / 1e6
 
 
 def _press_enter(host: TerminalHost) -> None:

@@ -10,6 +10,7 @@ import os
 import statistics
 import time
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -159,3 +160,10 @@ def require_kernel_file(path: str) -> None:
 def read_cpu_time_ns(pids: list[int]) -> int:
     """Return the CPU time that the processes have used, including their threads that have ended."""
     return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)  # Linux's clock_getcpuclockid(3)
+
+
+def read_memory_mb(pids: list[int]) -> float:
+    """Return the processes' total proportional set size, in which shared memory counts once."""
+    texts = (Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids)
+    kib = sum(int(line.split()[1]) for text in texts for line in text.splitlines() if line.startswith("Pss:"))
+    return kib * 1024 / 1e6
