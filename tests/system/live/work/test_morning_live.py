@@ -51,7 +51,7 @@ def prepare(night, subscribe):
         (project / name).write_text(text)
     git(project, "add", ".")
     git(project, "commit", "-qm", "Add the scripts")
-    question.save_answer(str(project), ProjectRecipe(check="sleep 0.3; test ! -e paira -o ! -e pairb"))
+    question.save_answer(str(project), ProjectRecipe(check="sleep 2; test ! -e paira -o ! -e pairb"))
 
 
 def test_twenty_tasks_land_in_two_rounds(machine, subscribe):
@@ -65,6 +65,7 @@ def test_twenty_tasks_land_in_two_rounds(machine, subscribe):
     wait_for(lambda: time.sleep(2) or night.states() == dict.fromkeys(NAMES, "passed"), night.describe)
 
     def land(names, batch, kills=()):
+        start = git(night.project, "rev-parse", "main")
         keys = [f"row:{night.lines()[f'shop/{name}']['row']}" for name in names]
         requests = [
             {
@@ -80,14 +81,21 @@ def test_twenty_tasks_land_in_two_rounds(machine, subscribe):
                 merge["branch"][3:]: merge for merge in queue_driver.read_merges(machine) if merge["batch"] == batch
             }
 
+        def has_reached(step):
+            if step == "main has moved":
+                return git(night.project, "rev-parse", "main") != start
+            merges = read().values()
+            assert any(map(queue_driver.is_pending, merges)), f"it ended before: {step}"
+            return any(merge["text"].startswith(step) for merge in merges)
+
         for step in kills:
-            wait_for(lambda step=step: any(merge["text"].startswith(step) for merge in read().values()), read)
+            wait_for(lambda step=step: has_reached(step), read)
             night.kill_service()
             machine.start()
         wait_for(lambda: read() and not any(map(queue_driver.is_pending, read().values())), read)
         return {name: merge for name, merge in read().items() if merge["state"] != "merged"}
 
-    staying = land(NAMES, "first", ["Merging", "Failed; finding", "Cleaning up"])
+    staying = land(NAMES, "first", ["Merging", "Failed; finding", "main has moved"])
     assert list(staying) == ["rateb", "pairb", "ratec"], staying
     outputs = {
         merge["agent"]: machine.run_engine_command("read_merge_output", id=merge["id"]) for merge in staying.values()
