@@ -7,8 +7,9 @@ the parts that changed.
 
 from __future__ import annotations
 
+from functools import wraps
 from inspect import isawaitable
-from typing import TYPE_CHECKING, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, ParamSpec, TypeVar
 
 from textual import on, work
 from textual.events import Key, MouseDown, ScreenResume
@@ -30,11 +31,12 @@ from sot_tui.screens.widgets.status_lines import (
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Coroutine
 
     from textual.content import Content
 
     from sot_tui.screens.window_state import WindowState
+
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -53,6 +55,8 @@ HIGH_FROM = 24
 """Below this height, that of a standard terminal, the areas around a list shrink to make room for it."""
 
 _HEIGHTS: list[tuple[int, str]] | None = [(0, LOW), (HIGH_FROM, HIGH)]
+P = ParamSpec("P")
+G = TypeVar("G", bound="ActionGroup")
 
 
 class BaseScreen(PatchedScreen[T]):
@@ -338,3 +342,28 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
     async def action_help(self) -> None:
         """Open the help. A dialog needs its own binding, because a text field would consume `?`."""
         await self.app.run_action("app.help")
+
+
+class ActionGroup:
+    """The base of the classes that hold some of a screen's actions. `BaseScreen.get_action_owner` finds them."""
+
+    def __init__(self, screen: BaseScreen[None]) -> None:
+        self._screen, self.window_state = screen, screen.window_state
+
+
+def in_worker(
+    group: str,
+) -> Callable[[Callable[Concatenate[G, P], Coroutine[Any, Any, None]]], Callable[Concatenate[G, P], None]]:
+    """Run a method in a worker of its group's screen, as Textual's `work` does for a widget's method."""
+
+    def decorate(method: Callable[Concatenate[G, P], Coroutine[Any, Any, None]]) -> Callable[Concatenate[G, P], None]:
+        @wraps(method)
+        def start(self: G, /, *args: P.args, **kwargs: P.kwargs) -> None:
+            async def run() -> None:
+                await method(self, *args, **kwargs)
+
+            self._screen.run_worker(run, group=group, exit_on_error=False)  # type: ignore[arg-type]
+
+        return start
+
+    return decorate

@@ -24,7 +24,6 @@ from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
 from sot_tui.engine.control import listener as listeners
-from sot_tui.engine.control.connection import ConnectionDropped, PeerConnection
 from sot_tui.engine.control.file_changes import FileChangeBroadcaster
 from sot_tui.engine.control.hub import MailHub
 from sot_tui.engine.control.replay import EventReplayBuffer
@@ -32,7 +31,8 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.ops import rows as row_ops, terminal_relay
 from sot_tui.engine.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
-from sot_tui.engine.ops.request import ConnectedClient, InvalidRequestPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.ops.connection import ConnectionDropped, PeerConnection
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.ops.table import build_op_table
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.session import ancestry
@@ -462,7 +462,7 @@ class ControlServer:
         finally:
             connection.pending.release()
 
-    async def _run_request_handler(self, peer: ConnectedClient, frame: wire.DaemonFrame) -> OpReply:
+    async def _run_request_handler(self, peer: PeerConnection, frame: wire.DaemonFrame) -> OpReply:
         op = self._ops.get(frame.op)
         if op is None:
             return OpReply({"error": f"unknown op: {frame.op}"})
@@ -485,7 +485,7 @@ class ControlServer:
         """The sequence number of the last event that was broadcast to clients."""
         return self._replay.revision
 
-    def list_clients(self) -> Sequence[ConnectedClient]:
+    def list_clients(self) -> Sequence[PeerConnection]:
         """Return all clients whose handshake was accepted, oldest first."""
         return tuple(self._admitted)
 

@@ -1,14 +1,22 @@
 """Sends the prompt "continue" to agents that a usage limit, a reboot or a killed process has interrupted.
 
 An agent gets this prompt at most once per interruption. It can also be moved to another account, or handed over.
+
+A move copies the conversation to that account. A different copy that is already there is backed up first.
 """
 
 from __future__ import annotations
 
 import asyncio
+import errno
+import os
+import shutil
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog, conversations
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.client import (
     ChangeAccount,
@@ -20,12 +28,12 @@ from sot_tui.engine.client import (
     PlanHandOver,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.limits import accounts
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.limits.successors import HandOverService
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.dispatcher import CONTINUE_PROMPT, PromptDispatcher
-from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.row import Row, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -34,6 +42,9 @@ from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, l
 from sot_tui.fleet.values import Continuation, State
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
@@ -121,12 +132,12 @@ class UsageLimitHandler:
             return CommandOutcome(good=False, sentence="That agent is gone")
         environ = rows.get_start_environment(row.id) or core.environ
         if error := await self._blocking(
-            partial(accounts.explain_account_change_refusal, core.home, row, command.account, environ)
+            partial(explain_account_change_refusal, core.home, row, command.account, environ)
         ):
             return CommandOutcome(good=False, sentence=error)
         agent = get_roster(core.fleet).find_in_terminal(row.id)
         was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED
-        copy_conversation = partial(accounts.copy_conversation_to_account, core.home, row, command.account)
+        copy_conversation = partial(copy_conversation_to_account, core.home, row, command.account)
         if refused := await rows.restarts.change_account(row.id, command.account, command.asker, copy_conversation):
             return CommandOutcome(good=False, sentence=refused.sentence)
         if was_limited:
@@ -168,3 +179,61 @@ def _require_row_manager(context: CommandContext) -> RowManager:
     if (rows := context.get(TerminalServices).rows) is None:
         raise RefusedError("The agents are not known yet; try again in a moment")
     return rows
+
+
+def explain_account_change_refusal(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> str:
+    """Return why an agent cannot switch to an account, or "" if it can."""
+    if not catalog.get_agent_definition(row.agent).accounts:
+        return f"Only {catalog.DEFAULT.name} can change its account here"
+    if account not in dict(launch.list_accounts(environ)):
+        return f"There is no account '{account}'"
+    with suppress(OSError):  # copying reports it
+        current, wanted = _find_current_folder(home, row, environ), launch.get_account_config_folder(environ, account)
+        if os.path.realpath(current) == os.path.realpath(wanted):
+            return f"{row.label} already uses the account {account}"
+    return ""
+
+
+def _find_current_folder(home: CommHome, row: Row, environ: Mapping[str, str]) -> str:
+    table = catalog.get_agent_definition(row.agent)
+    reported = conversations.read_stored_agent_config_folder(home, paths.row_folder(environ, row.id), row.agent)
+    return reported or table.config_folder(launch.choose_account(table, environ, row.account))
+
+
+def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
+    """Copy a stopped agent's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
+    table, row_folder = catalog.get_agent_definition(row.agent), paths.row_folder(environ, row.id)
+    folders = dict(launch.list_accounts(environ))
+    if account not in folders:
+        raise FileNotFoundError(errno.ENOENT, "that account is gone")
+    source, target = _find_current_folder(home, row, environ), folders[account]
+    conversation_id = conversations.read_conversation_id(home, row_folder, row.agent)
+    if conversation_id is None:
+        conversation_id = conversations.find_conversation_for_legacy_row(table, source, row.root, row.created)
+    files = conversations.find_transcript_files(table, source, conversation_id) if conversation_id else []
+    if not files and conversations.can_resume_conversation(table, source, conversation_id):
+        raise PermissionError(errno.EACCES, f"{source} cannot be read")
+    related_folders = [
+        related for file in files for related in (os.path.splitext(file)[0], f"{source}/file-history/{conversation_id}")
+    ]
+    related_files = [
+        f"{folder}/{name}" for related in related_folders for folder, _, names in os.walk(related) for name in names
+    ]
+    for file in (*filter(os.path.isfile, related_files), *files):
+        _copy_with_backup(home, file, os.path.join(target, os.path.relpath(file, source)))
+    conversations.store_reported_conversation_id(home, row_folder, row.agent, conversation_id, target)
+
+
+def _copy_with_backup(home: CommHome, source: str, target: str) -> None:
+    if os.path.exists(target) and os.path.samefile(source, target):  # accounts may share a folder through a symlink
+        return
+    paths.make_folder(home.disk, os.path.dirname(target))
+    shutil.copy2(source, temp_path := f"{target}.sot-tui.tmp")
+    if os.path.exists(target) and not _file_starts_with(source, target):
+        home.disk.rename(target, f"{target}.{home.clock.now():.6f}.bak")
+    home.disk.rename(temp_path, target)
+
+
+def _file_starts_with(path: str, prefix_path: str) -> bool:
+    with open(path, "rb") as file, open(prefix_path, "rb") as prefix_file:
+        return all(file.read(len(chunk)) == chunk for chunk in iter(lambda: prefix_file.read(1 << 20), b""))

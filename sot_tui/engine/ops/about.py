@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.ops.admission import ClientRole
-from sot_tui.engine.ops.request import ConnectedClient, InvalidRequestPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION
 from sot_tui.wire.client import PROTOCOL
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.ops.connection import PeerConnection
 
 TOPOLOGY_BYTES = 1 << 20
 """How many bytes of hosts.toml are hashed."""
@@ -60,7 +61,7 @@ async def get_daemon_info(context: OpContext, _request: OpRequest) -> OpReply:
     )
 
 
-def _serialize_client_info(peer: ConnectedClient) -> dict[str, object]:
+def _serialize_client_info(peer: PeerConnection) -> dict[str, object]:
     hello = peer.hello
     return {
         "client_id": hello.client_id,

@@ -13,16 +13,15 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from sot_tui.engine.ops.command_receipts import RemoteCommandResultCache
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.mail.filer import InboxDeliverer
-    from sot_tui.engine.ops.admission import ClientHello
+    from sot_tui.engine.ops.connection import PeerConnection
     from sot_tui.engine.rows.row import TerminalRequestRefused
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.fleet.values import Fleet
     from sot_tui.wire.links import LinkStatus
 
 
@@ -49,55 +48,6 @@ def build_terminal_refusal_reply(error: TerminalRequestRefused) -> OpReply:
     return build_error_reply(error.code, error.sentence, **dict(error.extra))
 
 
-class RemoteTerminalChannel(Protocol):
-    """An agent's terminal that is being relayed to a dashboard on another machine."""
-
-    def forward_input(self, text: str) -> None:
-        """Forward complete lines of the terminal protocol from the remote dashboard to the agent's terminal."""
-
-    def acknowledge_screen_updates(self, count: int) -> None:
-        """Record that the remote dashboard has displayed `count` more screen updates, so that more can be sent."""
-
-    def close(self) -> None:
-        """Disconnect from the terminal, which keeps running."""
-
-
-class ConnectedClient(Protocol):
-    """The state of one client that has completed the handshake."""
-
-    hello: ClientHello
-    pid: int
-    """The pid of the client, or 0 if unknown."""
-    active: bool
-    """Whether this frontend has reported that the user is active."""
-    sessions: Sequence[Mapping[str, str]]
-    """The sessions that this frontend has reported."""
-    wants_changes: bool
-    """Whether the client is subscribed to the next change of the fleet."""
-    window: bool
-    """Whether the client is one of the user's windows. The user counts as present while one is connected."""
-    last_sent_fleet: Fleet
-    """The client's current copy of the fleet, from which the next delta is computed."""
-    parts: dict[int, str]
-    """The remaining text of multi-part replies, by ticket."""
-    write_pauses: int
-    """How many lock recovery dialogs the client has open. Each pauses the engine's own registry writes."""
-    terminals: dict[int, RemoteTerminalChannel]
-    """The terminals that are relayed to the client, by channel."""
-
-    def send(self, data: bytes) -> Awaitable[bool]:
-        """Queue a message frame for sending to this client, and return a future for the outcome.
-
-        The future resolves once the frame is written or the client has disconnected. It is False if no byte was sent.
-        """
-
-    def start_task(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> bool:
-        """Start `work` as a background task that is cancelled when the connection ends.
-
-        Return False, and start nothing, if the connection has already ended or a task called `name` is still running.
-        """
-
-
 class ConnectedClientRegistry(Protocol):
     """Lists the connected clients and broadcasts events to them."""
 
@@ -105,7 +55,7 @@ class ConnectedClientRegistry(Protocol):
     def latest_event_number(self) -> int:
         """The sequence number of the last event that was broadcast to clients."""
 
-    def list_clients(self) -> Sequence[ConnectedClient]:
+    def list_clients(self) -> Sequence[PeerConnection]:
         """Return all clients whose handshake was accepted, oldest first."""
 
     def list_disconnected_clients(self) -> Sequence[tuple[str, float]]:
@@ -154,7 +104,7 @@ class OpContext:
 class OpRequest(NamedTuple):
     op: str
     payload: Any
-    peer: ConnectedClient
+    peer: PeerConnection
 
     def get_string(self, key: str, default: str | None = None) -> str:
         """Return a string field of the payload. It is required unless `default` is given."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.ops import about, mail, remote_verbs, remote_windows, rows, terminal_relay, window_ops
+from sot_tui.engine.ops import about, mail, remote_verbs, rows, terminal_relay, window_ops
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -44,7 +44,7 @@ def build_op_table() -> Mapping[str, Op]:
         "tui.more": window_ops.get_next_reply_part,
         "tui.agent": remote_verbs.get_agent_turn_status,
         "tui.project": remote_verbs.get_project_and_saved_arguments,
-        "tui.follow": remote_windows.start_pushing_fleet_changes,
-        "tui.fate": remote_windows.get_command_run_status,
+        "tui.follow": window_ops.start_pushing_fleet_changes,
+        "tui.fate": window_ops.get_command_run_status,
         "tui.terminal": terminal_relay.open_terminal,
     }

@@ -19,13 +19,13 @@ from sot_tui.base import paths, peers
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.ops import window_ops
-from sot_tui.engine.ops.request import InvalidRequestPayload, OpReply, build_error_reply
+from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.engine.rows import capsule_protocol, last_screen
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
-    from sot_tui.engine.ops.request import ConnectedClient, OpContext, OpRequest
+    from sot_tui.engine.ops.connection import PeerConnection
 
 CHANNELS_LIMIT = 64
 """The most terminals that one connection may have open."""
@@ -46,7 +46,7 @@ class TerminalRelay:
     """One open channel between a client and the process that owns an agent's terminal."""
 
     def __init__(
-        self, peer: ConnectedClient, channel: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+        self, peer: PeerConnection, channel: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         self._peer, self._channel, self._reader, self._writer = peer, channel, reader, writer
         self._changed, self._acknowledged, self._typed = asyncio.Event(), asyncio.Event(), asyncio.Event()
@@ -166,7 +166,7 @@ async def _connect_to_terminal(
     return reader, writer
 
 
-async def _describe_stopped_terminal(context: OpContext, peer: ConnectedClient, row: str) -> OpReply:
+async def _describe_stopped_terminal(context: OpContext, peer: PeerConnection, row: str) -> OpReply:
     stopped = await context.client.open_viewer(row)
     if not isinstance(stopped, TerminalUnavailable):
         await stopped.close()

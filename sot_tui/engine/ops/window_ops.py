@@ -4,6 +4,9 @@ Any process may read the state. Only the user's own processes may run commands. 
 an agent or an agent terminal, or if its ancestors cannot all be read (SUB-03, SUB-07). Values for dashboards are
 encoded as ASCII JSON text and split into parts if long, so that any value arrives unchanged. See
 docs/reference/socket.md.
+
+A dashboard that follows the fleet has changes pushed to it. A push also goes out every few seconds when nothing
+changes, so that it notices a dead connection.
 """
 
 from __future__ import annotations
@@ -30,24 +33,31 @@ from sot_tui.engine.client import (
 from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandOutcome
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
+from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import as_json
 from sot_tui.fleet.needs import list_items_needing_user as listed_needs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.fleet.values import Fleet
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
 from sot_tui.session import user_check
+from sot_tui.wire import client as wire
 from sot_tui.wire.local_engine import NOT_A_PERSON
 
 if TYPE_CHECKING:
-    from sot_tui.engine.ops.request import ConnectedClient
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.engine.ops.connection import PeerConnection
 
 PART_CHARS = 1 << 18
 """Characters of text in one reply. Each takes at most two bytes there, and a frame holds one mebibyte."""
 PARTS_LIMIT = 8
 """How many unfinished replies are kept for a connection; the oldest is dropped first."""
 _ID_CHARS = 64
+PUSH_PAUSE_SECS = 0.03
+"""The shortest pause between two pushes, so that a burst of changes travels as one."""
+_SUSPENDED_POLL_SECS = 0.25
+_DELAY_SECS = 60.0
+"""The longest that a request can have been on its way, by which the age that it states may be too low."""
 
 
 async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
@@ -94,7 +104,7 @@ async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpRe
     return OpReply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
 
 
-def identify_command_sender(peer: ConnectedClient) -> CommandOrigin:
+def identify_command_sender(peer: PeerConnection) -> CommandOrigin:
     """Return who is sending commands on a connection, based on the pid that the kernel reports for it."""
     return CommandOrigin(
         CommandOriginChannel.WINDOW if peer.window else CommandOriginChannel.SOCKET,
@@ -104,7 +114,7 @@ def identify_command_sender(peer: ConnectedClient) -> CommandOrigin:
     )
 
 
-async def refuse_unless_peer_is_user(context: OpContext, peer: ConnectedClient) -> OpReply | None:
+async def refuse_unless_peer_is_user(context: OpContext, peer: PeerConnection) -> OpReply | None:
     """Return an error reply if the client process is not run by the user (an agent, for example); otherwise None."""
     reason = await context.in_thread(
         partial(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
@@ -116,7 +126,7 @@ async def refuse_unless_peer_is_user(context: OpContext, peer: ConnectedClient) 
     )
 
 
-def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet) -> None:
+def _subscribe_to_fleet(context: OpContext, peer: PeerConnection, newest: Fleet) -> None:
     """Arrange for a client to be notified of the next change in the agents' state.
 
     `newest` is the state being sent to the client. If it is already out of date, the notification follows at once.
@@ -194,7 +204,7 @@ def get_command_id(request: OpRequest) -> str:
     return command_id
 
 
-async def refuse_if_run_by_agent(context: OpContext, peer: ConnectedClient, action: str) -> OpReply | None:
+async def refuse_if_run_by_agent(context: OpContext, peer: PeerConnection, action: str) -> OpReply | None:
     """Return a refusal if the peer runs under an agent or in an agent's terminal."""
     reason = await _explain_why_peer_is_not_user(context, peer)
     return build_error_reply(NOT_A_PERSON, f"{action} is not done for {reason}") if reason else None
@@ -216,7 +226,7 @@ async def _run_command_at_most_once(
 
 
 async def _run_command_for_peer(
-    context: OpContext, peer: ConnectedClient, command: Command[Any], origin: CommandOrigin
+    context: OpContext, peer: PeerConnection, command: Command[Any], origin: CommandOrigin
 ) -> object:
     if isinstance(command, PauseRegistryWrites):
         return await _pause_or_resume_registry_writes(context, peer, command)
@@ -228,7 +238,7 @@ async def _encode_command_result_as_json(context: OpContext, outcome: object) ->
 
 
 async def _pause_or_resume_registry_writes(
-    context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites
+    context: OpContext, peer: PeerConnection, command: PauseRegistryWrites
 ) -> CommandOutcome:
     """Pause or resume the engine's registry writes at a dashboard's request.
 
@@ -255,7 +265,7 @@ def _parse_command_fields(text: str) -> Any:
         raise json_values.JsonDecodingError(f"its fields are no JSON: {error}") from error
 
 
-def split_reply_and_return_first_part(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
+def split_reply_and_return_first_part(peer: PeerConnection, text: str, ticket: int = 0) -> dict[str, object]:
     """Return a reply payload with the first part of `text`.
 
     Any remainder is stored, and the payload's `more` field holds the id with which the client fetches it.
@@ -269,10 +279,58 @@ def split_reply_and_return_first_part(peer: ConnectedClient, text: str, ticket: 
     return {"json": text[:PART_CHARS], "more": ticket}
 
 
-async def _explain_why_peer_is_not_user(context: OpContext, peer: ConnectedClient) -> str:
+async def _explain_why_peer_is_not_user(context: OpContext, peer: PeerConnection) -> str:
     """Return why the peer is not one of the user's own processes; empty if it is."""
     pid = peer.pid
     reason = (
         await context.in_thread(partial(context.why_not_user, context.home, pid)) if pid else "it is not shown here"
     )
     return f"process {pid}: {reason}; only a person's own process may ask for it" if reason else ""
+
+
+async def start_pushing_fleet_changes(context: OpContext, request: OpRequest) -> OpReply:
+    """Start pushing the agents' state to the caller: all of it first, then each change."""
+    request.peer.start_task("follow", partial(_push_fleet_changes, context, request.peer))
+    return OpReply({"ok": True})
+
+
+async def get_command_run_status(context: OpContext, request: OpRequest) -> OpReply:
+    """Report whether a command whose reply was lost has run. If it has not, cancel it so that it cannot run later."""
+    if refusal := await refuse_if_run_by_agent(context, request.peer, request.op):
+        return refusal
+    age, now = request.as_dict().get("age"), context.client.now()
+    if not isinstance(age, int | float):
+        raise InvalidRequestPayload("`age` is not a number")
+    receipt = await context.receipts.get_result_or_cancel_command(get_command_id(request), now - age - _DELAY_SECS, now)
+    result = (
+        split_reply_and_return_first_part(request.peer, receipt.result) if receipt.fate is CommandRunStatus.RAN else {}
+    )
+    return OpReply({"fate": receipt.fate.value, **result})
+
+
+async def _push_fleet_changes(context: OpContext, peer: PeerConnection) -> None:
+    changed, sent = asyncio.Event(), Fleet()
+    unsubscribe = context.client.subscribe_to_changes(changed.set)
+    heartbeat = fleet_deltas.HEARTBEAT_SECS if peer.hello.remote else fleet_deltas.LOCAL_HEARTBEAT_SECS
+    try:
+        while True:
+            # A suspended window reads nothing, and would be dropped once its socket is full.
+            if not peer.hello.remote and await context.in_thread(processes.is_stopped_by_signal, peer.pid):
+                await asyncio.sleep(_SUSPENDED_POLL_SECS)
+                continue
+            changed.clear()
+            newest = context.client.fleet
+            text = await context.in_thread(_encode_fleet_delta, sent, newest)
+            for start in range(0, len(text), PART_CHARS):
+                end = start + PART_CHARS
+                last = {"now": round(context.client.now(), 3)} if end >= len(text) else {}
+                await peer.send(wire.encode_frame(0, "evt", "tui.delta", {"json": text[start:end], **last}))
+            sent = newest
+            await asyncio.sleep(PUSH_PAUSE_SECS)
+            await wait_for_event(changed, heartbeat)
+    finally:
+        unsubscribe()
+
+
+def _encode_fleet_delta(sent: Fleet, newest: Fleet) -> str:
+    return json.dumps(fleet_deltas.compute_fleet_delta(sent, newest, by_field=True), separators=(",", ":"))

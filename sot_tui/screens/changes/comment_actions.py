@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.screens import show
-from sot_tui.screens.action_group import ActionGroup, in_worker
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.base_screen import ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.changes.findings import FindingTriage
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.text_box.box import TextBox
@@ -19,7 +19,6 @@ from sot_tui.work.review.values import ReviewComment
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.changes.comments import ReviewComments
     from sot_tui.screens.changes.diff_view import DiffView
     from sot_tui.screens.changes.file_list import ChangedFileList

@@ -16,8 +16,7 @@ from textual.widgets import Input
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.screens import show
-from sot_tui.screens.action_group import ActionGroup, in_worker
-from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.work import diff

@@ -9,8 +9,7 @@ from sot_tui.engine.client import AllowRequests, SetAwayMode
 from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.screens import show
-from sot_tui.screens.action_group import ActionGroup, in_worker
-from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -155,7 +154,7 @@ class AgentActions(ActionGroup):
     @in_worker(OPENING)
     async def action_set_up_project(self) -> None:
         from sot_tui.screens.dialogs.project import open_project_dialog
-        from sot_tui.screens.list.start_folder import choose_start_folder
+        from sot_tui.screens.list.lifecycle import choose_start_folder
 
         await open_project_dialog(self._screen, *choose_start_folder(self.window_state, self.selection))
 

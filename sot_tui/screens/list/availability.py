@@ -14,7 +14,7 @@ from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
-from sot_tui.screens.list import jumping, replying, wording
+from sot_tui.screens.list import pane_actions, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.planned import wording as planned
 from sot_tui.screens.prompts.recipients import can_write_to
@@ -246,7 +246,7 @@ class ActionAvailability:
             case "open" if self._answerer.has_ticked_options:
                 return False
             case "open" | "type" if outside := self._selection.selected_external_session:
-                return jumping.can_jump_to_tmux_pane(self._pane.app, outside)
+                return pane_actions.can_jump_to_tmux_pane(self._pane.app, outside)
             case "open":
                 return self._selection.can_type_into_terminal() or bool(line and line.agent.is_resting)
             case "next_waiting":

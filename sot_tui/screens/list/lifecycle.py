@@ -1,20 +1,23 @@
-"""Starts an agent or a shell, or runs an ended agent again."""
+"""Starts an agent or a shell in the selected agent's project, or runs an ended agent again."""
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING
 
+from sot_tui.base.paths import split_worktree_path
 from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.values import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.list.start_folder import choose_start_folder
 from sot_tui.screens.list.terminal_focus import TerminalFocusController, TerminalLeaveDestination
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
@@ -68,3 +71,34 @@ async def restart_ended_agent(
         choice: int = 1 if row.is_agent else await screen.push_screen_and_await_result(dialog)
         if choice:
             await window_state.run_and_report(ResumeRow(row.id, size()), f"{line.caption} is running again")
+
+
+def choose_start_folder(
+    window_state: WindowState, selection: AgentSelection, machine: WindowState | None = None
+) -> tuple[WindowState, str]:
+    """Return the machine and project folder of the selected agent, to propose for a new one.
+
+    An empty folder means that the form should use its default. If `machine` is given, that machine is always returned,
+    and the folder is empty unless the selected agent runs on it.
+    """
+    entry = selection.selected_entry
+    machine = machine or window_state.machine_state_for_entry(entry)
+    if entry is None or window_state.machine_state_for_entry(entry) is not machine:
+        return machine, ""
+    if entry.state is State.YOU or not entry.agent.is_local:
+        return machine, ""
+    if entry.agent.planned:
+        return machine, entry.agent.planned.root
+    return machine, _find_main_checkout(entry.agent.root, machine.fleet.git.get(entry.agent.root))
+
+
+def _find_main_checkout(folder: str, status: GitStatus | None) -> str:
+    """Return the main checkout of the repository if `folder` is in one of its worktrees, and otherwise `folder`."""
+    main = split_worktree_path(folder)[1]
+    if status is not None:
+        parent, name = os.path.split(status.common)
+        if name == ".git" and parent != status.top:
+            return parent
+        if status.common == f"{main}.git":  # a bare clone has no main checkout
+            return folder
+    return main or folder

@@ -5,8 +5,7 @@ from __future__ import annotations
 from functools import partialmethod
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.action_group import ActionGroup
-from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen
 
 if TYPE_CHECKING:
     from collections.abc import Callable

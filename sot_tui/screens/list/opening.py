@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.action_group import ActionGroup
+from sot_tui.screens.base_screen import ActionGroup, BaseScreen
 from sot_tui.screens.checks.line_text import prefers_pull_request
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.changes.review_pass import ReviewPass
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection

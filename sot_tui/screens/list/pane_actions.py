@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
+import shlex
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import EnterTask
+from sot_tui.engine.client import CommandOutcome, EnterTask
 from sot_tui.fleet.values import State
-from sot_tui.screens.action_group import ActionGroup, in_worker
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.base_screen import ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.conversation.values import transcript_for_agent
-from sot_tui.screens.list import jumping
+from sot_tui.session import tmux_jump
 
 if TYPE_CHECKING:
+    from textual.app import App
+
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocusController
@@ -77,12 +81,12 @@ class PaneActions(ActionGroup):
             self.window_state.show_error(
                 f"{line.caption} has ended. Press {key_label_for('history')} to resume its conversation"
             )
-        elif not jumping.can_jump_to_tmux_pane(self._screen.app, session):
+        elif not can_jump_to_tmux_pane(self._screen.app, session):
             if not self.pane.display and self.pane.shows_conversation:
                 self.terminal.enter_terminal()
-            self.window_state.show_success(jumping.explain_how_to_attach_to_session(line.caption, session))
+            self.window_state.show_success(explain_how_to_attach_to_session(line.caption, session))
         else:
-            outcome = await jumping.jump_to_tmux_pane(
+            outcome = await jump_to_tmux_pane(
                 self._screen.app, line.caption, session, show_way_back=not self._has_jumped
             )
             if outcome.good:
@@ -123,3 +127,41 @@ class PaneActions(ActionGroup):
 
     def action_search(self) -> None:
         self.pane.open_search()
+
+
+def explain_how_to_attach_to_session(name: str, session: Session) -> str:
+    """Return a message on where a session runs, with the command to attach to it if there is one."""
+    command = session.attach or (
+        shlex.join(tmux_jump.build_tmux_attach_command(session)) if tmux_jump.has_pane(session) else ""
+    )
+    where = f"{name} runs in {session.place or session.terminal or 'another terminal'}"
+    return f"{where}. To attach: {command}" if command else where
+
+
+def can_jump_to_tmux_pane(app: App[None], session: Session) -> bool:
+    """Return whether this window can switch to a session's tmux pane. A browser has no terminal to switch."""
+    return tmux_jump.has_pane(session) and not session.attach and not session.elsewhere and not app.is_web
+
+
+async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show_way_back: bool) -> CommandOutcome:
+    """Switch to a session's tmux pane. Outside tmux this attaches, and returns when the user detaches.
+
+    With `show_way_back`, tmux displays the keys that return. It freezes the pane meanwhile, so ask for that only once.
+    """
+    from sot_tui.screens.messages import editor  # noqa: PLC0415  (too slow for the first frame)
+
+    is_same_server = tmux_jump.is_in_same_tmux_server(session, os.environ)
+    if os.environ.get("TMUX") and not is_same_server:  # tmux does not nest clients unless it is forced to
+        return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
+    try:
+        await asyncio.to_thread(tmux_jump.select_pane, session)
+        hint = (
+            await asyncio.to_thread(tmux_jump.build_return_hint_arguments, session, os.environ) if show_way_back else []
+        )
+        if is_same_server:
+            await asyncio.to_thread(tmux_jump.switch_client, session, hint)
+        elif await editor.suspend_dashboard_and_run_program(app, tmux_jump.build_tmux_attach_command(session) + hint):
+            return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
+    except tmux_jump.TmuxError as error:
+        return CommandOutcome(good=False, sentence=f"Cannot go to {name}: {error}")
+    return CommandOutcome(good=True)

@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.screens.action_group import ActionGroup, in_worker
-from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_draft
 
 if TYPE_CHECKING:

@@ -14,9 +14,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, user_check
-from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.worktree import status
 from sot_tui.work import discard_worktree, git, project, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.pulls import tracking
 from sot_tui.work.working_copy import approval
@@ -85,7 +85,7 @@ def main(argv: list[str]) -> int:
     ]
     tracking.record_merged_pull_requests(home, [tree.path for tree in repo.linked])
     states = [remove_worktree.read_worktree_state_for_removal(repo, tree, snapshot, home.clock.now()) for tree in trees]
-    states = ended_agents.exclude_from_live_agents(states, ended_agents.find_addresses_of_ended_agents(home))
+    states = status.exclude_from_live_agents(states, status.find_addresses_of_ended_agents(home))
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
     for missing in sorted(
         set(wanted) - {name for state in states for name in _list_names(repo, state)} - set(unfinished)

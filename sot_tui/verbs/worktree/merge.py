@@ -25,9 +25,8 @@ from sot_tui.session import identity, spawning, user_check
 from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
-from sot_tui.verbs.shared.command_output import CommandOutputForwarder
+from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
-from sot_tui.verbs.shared.project_advice import print_missing_settings
 from sot_tui.verbs.worktree import pull_request
 from sot_tui.verbs.worktree.asking import send_back_in_order, send_task_to_agent
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE

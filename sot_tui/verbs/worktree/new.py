@@ -19,9 +19,8 @@ from sot_tui.session import identity, rows, spawning
 from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.verbs.shared import attaching
 from sot_tui.verbs.shared.caller import identify_caller
-from sot_tui.verbs.shared.command_output import CommandOutputForwarder
+from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.verbs.shared.project_advice import print_missing_settings
 from sot_tui.verbs.spawn import print_undelivered_task, report_spawn_outcome, split_agent_arguments
 from sot_tui.wire import endpoints
 from sot_tui.work import new_worktree, project as projects, worktrees

@@ -5,21 +5,25 @@ It locks, fetches and writes nothing, so any process may run it, registered or n
 
 from __future__ import annotations
 
-from sot_tui.base import options
+import os
+
+from sot_tui.base import config, options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet import from_registry
+from sot_tui.comm.home import CommHome, get_current_comm_home
+from sot_tui.comm.registry import RegistryReadFailed
+from sot_tui.fleet import from_registry, scan
 from sot_tui.fleet.evidence import Moment, is_newly_registered
+from sot_tui.fleet.roster import get_roster
 from sot_tui.session import identity
-from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import git, remove_worktree, worktrees
 
 if TYPE_CHECKING:
     from typing import Any
 
+    from sot_tui.work.worktrees import WorktreeState
 
 USAGE = """\
 Examples:
@@ -47,8 +51,8 @@ def main(argv: list[str]) -> int:
     states = [
         remove_worktree.read_worktree_state_for_removal(repo, tree, readable, home.clock.now()) for tree in repo.linked
     ]
-    ended = ended_agents.find_addresses_of_ended_agents(home)
-    states = ended_agents.exclude_from_live_agents(states, ended)
+    ended = find_addresses_of_ended_agents(home)
+    states = exclude_from_live_agents(states, ended)
     if args.has_option("--json"):
         entries = [_worktree_as_json(state, cwd) for state in states]
         print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
@@ -115,3 +119,15 @@ def _worktree_as_json(state: worktrees.WorktreeState, cwd: str) -> dict[str, Any
         "stays": worktrees.find_removal_blocker(state, cwd, named=True, ignored=False) or None,
         "fault": state.error or None,
     }
+
+
+def find_addresses_of_ended_agents(home: CommHome) -> set[str]:
+    """Return the addresses of the agents whose terminal in sot-tui is known to have ended."""
+    fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
+    if isinstance(fleet, RegistryReadFailed):
+        return set()
+    return {agent.address for agent in get_roster(fleet) if agent.is_registered and (agent.ended or agent.is_resting)}
+
+
+def exclude_from_live_agents(states: list[WorktreeState], ended: set[str]) -> list[WorktreeState]:
+    return [state._replace(live=tuple(handle for handle in state.live if handle not in ended)) for state in states]

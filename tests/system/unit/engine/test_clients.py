@@ -44,7 +44,7 @@ from sot_tui.engine.client import (
     TerminalUnavailable,
 )
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.ops import remote_windows, window_ops
+from sot_tui.engine.ops import window_ops
 from sot_tui.engine.ops.request import OpReply
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
@@ -316,14 +316,14 @@ async def test_fleet_when_it_takes_many_frames_then_is_fetched_only_if_it_cannot
     if can_push:
         monkeypatch.setattr(window_ops, "get_fleet_delta", refuse)
     else:
-        monkeypatch.setattr(remote_windows, "start_pushing_fleet_changes", refuse)
+        monkeypatch.setattr(window_ops, "start_pushing_fleet_changes", refuse)
     async with client_of("socket", put_entries(comm_home), pool) as at:
         put_entries(comm_home, bob=DONE)
         await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
 
 
 async def test_window_when_its_first_fleet_is_malformed_then_says_so(comm_home, pool, monkeypatch):
-    monkeypatch.setattr(remote_windows, "_encode_fleet_delta", lambda *_: '{"agents":3}')
+    monkeypatch.setattr(window_ops, "_encode_fleet_delta", lambda *_: '{"agents":3}')
     monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", DEADLINE_SECS)
     async with engine_at(home := put_entries(comm_home)) as engine:
         await until(engine.serving.is_set, "the socket")
@@ -336,7 +336,7 @@ async def test_window_when_it_is_suspended_then_pushes_wait_until_it_continues(c
     async with client_of("socket", put_entries(comm_home), pool) as at:
         looks = []
         with monkeypatch.context() as patch:  # this process is the window, and cannot stop itself
-            patch.setattr(remote_windows.processes, "is_stopped_by_signal", lambda pid: not looks.append(pid))
+            patch.setattr(window_ops.processes, "is_stopped_by_signal", lambda pid: not looks.append(pid))
             await until(lambda: looks, "the first look")
             await at.engine.run_command(SetAwayMode(away=True))
             looks.clear()

@@ -20,7 +20,7 @@ from sot_tui.wire import client as wire
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence
 
-    from sot_tui.engine.ops.request import RemoteTerminalChannel
+    from sot_tui.engine.ops.terminal_relay import TerminalRelay
 
 WRITE_SECS = 10.0
 """How long a peer may take to read one frame (docs/reference/socket.md)."""
@@ -47,18 +47,27 @@ class PeerConnection:
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, pid: int) -> None:
         self.pid = pid
+        """The pid of the client, or 0 if unknown."""
         self.hello = _ANONYMOUS_HELLO
         """The client's identity; set once the handshake has succeeded."""
         self.in_flight: set[asyncio.Task[None]] = set()
         """The requests that are not answered yet."""
         self.active = False
+        """Whether this frontend has reported that the user is active."""
         self.sessions: Sequence[Mapping[str, str]] = ()
+        """The sessions that this frontend has reported."""
         self.wants_changes = False
+        """Whether the client is subscribed to the next change of the fleet."""
         self.window = False
+        """Whether the client is one of the user's windows. The user counts as present while one is connected."""
         self.last_sent_fleet = Fleet()
+        """The client's current copy of the fleet, from which the next delta is computed."""
         self.parts: dict[int, str] = {}
+        """The remaining text of multi-part replies, by ticket."""
         self.write_pauses = 0
-        self.terminals: dict[int, RemoteTerminalChannel] = {}
+        """How many lock recovery dialogs the client has open. Each pauses the engine's own registry writes."""
+        self.terminals: dict[int, TerminalRelay] = {}
+        """The terminals that are relayed to the client, by channel."""
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self.pending = asyncio.Semaphore(PENDING_LIMIT)
         self.drop_reason = ""
