@@ -93,6 +93,12 @@ class CommHome(NamedTuple):
     def cursor_path(self, handle: str) -> str:
         return f"{self.path}/read/{handle}.cursor"
 
+    def replace_file(self, path: str, data: bytes, mode: int | None = None) -> None:
+        """Write any file atomically, creating its folder if needed. Raises OSError."""
+        folder = os.path.dirname(path)
+        paths.make_folder(self.disk, folder)
+        self.disk.replace(f"{folder}/.{self.procs.pid()}.{self.procs.next_temp_file_number()}.tmp", path, data, mode)
+
 
 def resolve_comm_home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the messaging folder: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""

@@ -276,21 +276,12 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
             return NOT_WRITTEN
         disk.rename(temp, home.registry_path)
     except OSError as error:
-        if _registry_file_equals(home, data):
+        if _read_registry_once(home) == data:  # NFS can report an error for a rename that succeeded
             return ""
         home.disk.discard(temp)
         return failure.format(_describe_error(error))
     notify_test_of_race_point("registry.renamed")
     return ""
-
-
-def _registry_file_equals(home: CommHome, data: bytes) -> bool:
-    """Return whether the registry file contains exactly `data`.
-
-    Used after a failed rename, because NFS can report an error for a rename that succeeded.
-    """
-    result = _read_registry_once(home)
-    return isinstance(result, bytes) and result == data
 
 
 def _describe_error(error: OSError) -> str:

@@ -83,8 +83,7 @@ def write_agent_launch_files(home: CommHome, table: AgentDefinition, environ: Ma
         path = f"{start_options.agent_startup_files_folder(environ)}/{name}"
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
-            paths.make_folder(home.disk, os.path.dirname(path))
-            home.disk.replace(f"{path}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp", path, data)
+            home.replace_file(path, data)
     if table.status_line:
         paths.make_folder(home.disk, paths.usage_data_folder(environ))
 

@@ -15,7 +15,7 @@ from enum import Enum
 from hashlib import sha256
 
 from sot_tui.agents.catalog import WITH_HOOKS
-from sot_tui.base import paths, program
+from sot_tui.base import program
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -106,15 +106,8 @@ def install_skill(home: CommHome, path: str, name: str) -> SkillFileState:
     """
     state = check_skill_file_state(home, path, name)
     if state in {SkillFileState.MISSING, SkillFileState.OTHER}:
-        folder = os.path.dirname(path)
         try:
-            paths.make_folder(home.disk, folder)
-            home.disk.replace(
-                f"{folder}/.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp",
-                path,
-                render_skill_file(name),
-                mode=0o644,
-            )
+            home.replace_file(path, render_skill_file(name), 0o644)
         except OSError as error:
             raise UnreadableError(f"{path} could not be written: {error.strerror}") from error
     return state

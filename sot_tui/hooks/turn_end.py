@@ -28,9 +28,7 @@ from sot_tui.session.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from typing import Any
 
-    from sot_tui.base.clock import Timestamp
     from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
     from sot_tui.session.scratch import StagedScratchFile
@@ -117,15 +115,8 @@ def decide_whether_turn_may_end(
         mail_notice_record_file_name(end.session)
     ]
     # A question that the session has not been notified of yet belongs to its next turn.
-    open_questions = (
-        []
-        if end.is_other_agents_handle
-        else [
-            question
-            for question in _read_unanswered_mail_questions(home, context.name)
-            if question.read or question.line <= mail.announced_up_to
-        ]
-    )
+    unanswered = [] if end.is_other_agents_handle else _read_unanswered_mail_questions(home, context.name)
+    open_questions = [question for question in unanswered if question.read or question.line <= mail.announced_up_to]
     notice = mail if mail.reason and not is_deferred else _build_question_reminder(home, context.name, open_questions)
     if notice.reason and not 0 < end.hold_limit <= len(earlier_notices):
         hold = _prepare_to_extend_turn(home, end, notice)
@@ -188,12 +179,8 @@ def decide_turn_end_without_registry(
         "and comm-poll.sh shows it once the registry can be read. Tell the user (sot-tui doctor says what to do), "
         "then end the turn."
     )
-    return (
-        _prepare_to_extend_turn(
-            home, end, _ReasonToContinueTurn(reason, ((_registry_error_marker_file_name(end), ""),))
-        )
-        or AllowTurnEndDecision()
-    )
+    notice = _ReasonToContinueTurn(reason, ((_registry_error_marker_file_name(end), ""),))
+    return _prepare_to_extend_turn(home, end, notice) or AllowTurnEndDecision()
 
 
 def _registry_error_marker_file_name(end: TurnEndEvent) -> str:
@@ -220,11 +207,9 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
 
     This keeps the daemon from typing into the agent's terminal while the hook checks for mail.
     """
-
-    def set_stop_time(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
-        return {**entry, "stop_at": now}
-
-    entry_updates.edit_registry_entry(home, context.name, context.row, set_stop_time, RegistryLockTimeout.TOUCH)
+    entry_updates.edit_registry_entry(
+        home, context.name, context.row, lambda entry, now: {**entry, "stop_at": now}, RegistryLockTimeout.TOUCH
+    )
 
 
 def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str) -> _ReasonToContinueTurn:

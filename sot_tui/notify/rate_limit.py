@@ -7,10 +7,9 @@ process only.
 
 from __future__ import annotations
 
-import os
 from contextlib import suppress
 
-from sot_tui.base import jsonline, paths
+from sot_tui.base import jsonline
 from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -76,11 +75,9 @@ class RateLimitFile:
 
     def write(self, pause: RateLimitPause) -> bool:
         """Save the rate limit pause for other processes to read. Return whether that succeeded."""
-        disk, procs = self._home.disk, self._home.procs
         data = jsonline.encode_strict_json({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
         with suppress(OSError):
-            paths.make_folder(disk, os.path.dirname(self._path))
-            disk.replace(f"{self._path}.{procs.pid()}.{procs.next_temp_file_number()}", self._path, data)
+            self._home.replace_file(self._path, data)
             return True
         return False
 

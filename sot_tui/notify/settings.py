@@ -57,9 +57,7 @@ def find_env_var_overriding_topic(environ: Mapping[str, str]) -> str:
 
 def save_topic(home: CommHome, environ: Mapping[str, str], url: str) -> None:
     """Save the topic URL in a file that only this user can read. Raises OSError."""
-    path = paths.ntfy_url_file_path(environ)
-    paths.make_folder(home.disk, os.path.dirname(path))
-    home.disk.replace(f"{path}.tmp.{home.procs.pid()}", path, f"{url}\n".encode(), 0o600)
+    home.replace_file(paths.ntfy_url_file_path(environ), f"{url}\n".encode(), 0o600)
 
 
 def are_pushes_disabled(environ: Mapping[str, str]) -> bool:

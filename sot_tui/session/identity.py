@@ -224,10 +224,8 @@ def write_self_file(home: CommHome, path: str, handle: str, project: Project) ->
 
 def remove_self_file(home: CommHome, path: str) -> None:
     """Remove a session's identity (self) file if it exists."""
-    try:
+    with suppress(FileNotFoundError):
         home.disk.unlink(path)
-    except FileNotFoundError:
-        return
 
 
 # -- The project -------------------------------------------------------------------------------------------------------
@@ -263,7 +261,7 @@ def build_project_for_folder(folder: str, alias_path: str = "") -> Project:
 
 def _find_work_tree(home: CommHome, folder: str) -> str | None:
     """Return the nearest folder at or above `folder` that has a `.git` folder or file."""
-    try:
+    with suppress(OSError):  # an inaccessible parent folder cannot be our project
         device = home.disk.stat_following_links(folder).st_dev
         while home.disk.stat_following_links(folder).st_dev == device:
             if _is_valid_dot_git(home, f"{folder.rstrip('/')}/.git"):
@@ -271,8 +269,6 @@ def _find_work_tree(home: CommHome, folder: str) -> str | None:
             if folder == "/":
                 return None
             folder = os.path.dirname(folder)
-    except OSError:
-        return None  # an inaccessible parent folder cannot be our project
     return None
 
 

@@ -109,12 +109,9 @@ def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str)
 
 def record_owning_project(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
     """Record which project owns an address (handle). Write errors are ignored."""
-    path = _owner_record_path(environ, handle)
+    record = os.fsencode(home.path) + b"\0" + root.encode("utf-8", "replace")
     with suppress(OSError):
-        paths.make_folder(home.disk, os.path.dirname(path))
-        home.disk.replace(
-            f"{path}.{home.procs.pid()}", path, os.fsencode(home.path) + b"\0" + root.encode("utf-8", "replace")
-        )
+        home.replace_file(_owner_record_path(environ, handle), record)
 
 
 def _owner_record_path(environ: Mapping[str, str], handle: str) -> str:

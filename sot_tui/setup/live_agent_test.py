@@ -18,7 +18,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import executable_path, find_on_path
 from sot_tui.fleet.values import KEYS
 from sot_tui.session import announced_mail, scratch
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
+from sot_tui.setup.checks.finding import DoctorFinding, fault, ok
 from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
@@ -55,9 +55,7 @@ class LiveAgentTest:
             need = self._poll_until(self._fetch_pending_permission_request, "it asked for no permission")
             self._engine.run_command("answer_need", id=need["id"], text="The test is over. Just say OK.")
             line = self._poll_until(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
-            findings.append(
-                DoctorFinding(FindingLevel.OK, what, f"a permission request was answered through its {need['door']}")
-            )
+            findings.append(ok(what, f"a permission request was answered through its {need['door']}"))
             what, mark_path = f"mail to {self._table.key}", announced_mail.mail_notice_record_file_name(need["session"])
             self._engine.send_request(
                 "comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
@@ -66,13 +64,9 @@ class LiveAgentTest:
             self._poll_until(
                 lambda: self._fetch_test_agent_state()["since"] != line["since"], "it did not react to the message"
             )
-            findings.append(DoctorFinding(FindingLevel.OK, what, "it reacted to a message without any typing"))
+            findings.append(ok(what, "it reacted to a message without any typing"))
         except RefusedError as error:
-            findings.append(
-                DoctorFinding(
-                    FindingLevel.FAULT, what, error.message, f"sot-tui hooks status --agent {self._table.key}"
-                )
-            )
+            findings.append(fault(what, error.message, f"sot-tui hooks status --agent {self._table.key}"))
         finally:
             if self._row:
                 with suppress(RefusedError):

@@ -204,11 +204,8 @@ def install_service_file(home: CommHome, service_file: ServiceFile, *, force: bo
         return False
     if state in {ServiceFileState.FOREIGN, ServiceFileState.CHANGED} and not force:
         raise RefusedError(f"{service_file.path} is {state.value}; nothing was written; --force overwrites it")
-    folder, name = os.path.split(service_file.path)
     try:
-        paths.make_folder(home.disk, folder)
-        temp_path = f"{folder}/.{name}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp"
-        home.disk.replace(temp_path, service_file.path, service_file.text.encode("utf-8", "surrogateescape"), FILE_MODE)
+        home.replace_file(service_file.path, service_file.text.encode("utf-8", "surrogateescape"), FILE_MODE)
     except OSError as error:
         raise UnreadableError(f"{service_file.path} could not be written: {error.strerror}") from error
     return True

@@ -24,7 +24,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import CommHome
 from sot_tui.setup import services
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, ok
 from sot_tui.setup.self_test import stand_in_agent
 from sot_tui.wire.local_engine import LocalEngineClient
 
@@ -48,7 +48,7 @@ def run_self_test(environ: Mapping[str, str]) -> list[DoctorFinding]:
         folder = os.path.realpath(tempfile.mkdtemp(prefix="sot-self-test-", dir="/tmp"))
     except OSError as error:
         fact = f"no folder could be created in /tmp: {error.strerror}"
-        return [_describe_system(), DoctorFinding(FindingLevel.FAULT, "daemon starts", fact)]
+        return [_describe_system(), fault("daemon starts", fact)]
     with ExitStack() as clean_up:
         clean_up.callback(shutil.rmtree, folder, ignore_errors=True)
         findings = SelfTest(folder, environ, clean_up).run_checks()
@@ -62,7 +62,7 @@ def _describe_system() -> DoctorFinding:
     build = " (framework build)" if getattr(sys, "_framework", "") else ""
     system = f"{sys.platform} {platform.release()} {platform.machine()}"
     fact = f"sot-tui {about.get_package_version()}, Python {platform.python_version()}{build}, {system}"
-    return DoctorFinding(FindingLevel.OK, "system", fact)
+    return ok("system", fact)
 
 
 def _redact_paths_in_error(text: str, folder: str, environ: Mapping[str, str]) -> str:
