@@ -107,12 +107,9 @@ _TEST_REQUEST = "The tests still pass without this change. Please add one that w
 
 
 class CommentActions(ActionGroup):
-    """`key` is the agent's key in the list."""
-
     def __init__(
         self,
         screen: BaseScreen[None],
-        key: str,
         comments: ReviewComments,
         view: DiffView,
         files: ChangedFileList,
@@ -120,9 +117,18 @@ class CommentActions(ActionGroup):
         destination: Destination,
     ) -> None:
         super().__init__(screen)
-        self._key, self.comments, self.diff, self.files, self._show_comments = key, comments, view, files, redraw
+        self.comments, self.diff, self.files, self.redraw = comments, view, files, redraw
         self.editor = CommentEditor(comments, view, redraw, destination)
         self.findings = FindingTriage(comments, view, redraw)
+
+    def close_editor(self, action: str) -> None:
+        """Close the comment editor, if it is open.
+
+        A new comment counts as finished, unless `action` is `back`, which leaves it as a draft.
+        """
+        if self.editor.editing_id:
+            self.editor.close(is_finished=action != "back")
+            self._screen.refresh_from_agent_snapshot()
 
     def find_selected_comment(self) -> ReviewComment | None:
         if self._screen.focused is self.files:
@@ -162,7 +168,7 @@ class CommentActions(ActionGroup):
                 count += 1
                 new = new._replace(id=f"{new.id}{count}", text=_TEST_REQUEST, draft=False, blob=blobs[hunk.path])
                 self.comments.save_comment(new)
-        self._show_comments()
+        self.redraw()
         send = key_label_for("send", KeyContext.CHANGES)
         self.window_state.show_success(f"Added {show.pluralize(count, 'comment')}. Press {send} to send")
 
@@ -180,7 +186,7 @@ class CommentActions(ActionGroup):
         choice: int = 1 if comment.sent else await self._screen.push_screen_and_await_result(dialog)
         if choice:
             self.comments.delete_comment(comment)
-            self._show_comments()
+            self.redraw()
 
     def action_copy(self) -> None:
         """Copy the comments as the message that would be sent."""

@@ -44,7 +44,10 @@ def format_diff_range_tabs(status: GitStatus, selected: DiffRange, cells: int) -
     if len("   ".join(names)) > cells:
         names[1] = "All"
     return [
-        (show.make_sanitized_content(name, "b u" if at == selected.value else "$faint"), f"next_view('{at + 1}')")
+        (
+            show.make_sanitized_content(name, "b u" if at == selected.value else "$faint"),
+            f"act('next_view', '{at + 1}')",
+        )
         for at, name in enumerate(names)
     ]
 

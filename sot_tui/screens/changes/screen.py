@@ -1,8 +1,4 @@
-"""The screen for reviewing one agent's changes: files on the left, diffs on the right, review comments in both.
-
-A diff is marked as seen only if the user opened or reloaded it, not after an automatic refresh. Refreshing is suspended
-while the user writes a comment or selects a range.
-"""
+"""The screen for reviewing one agent's changes: files on the left, diffs on the right, review comments in both."""
 
 from __future__ import annotations
 
@@ -16,22 +12,20 @@ from textual.containers import Container, Vertical
 from textual.content import Content
 from textual.widgets import TextArea
 
-from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.client import LoadReview, PromptTarget
-from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.engine.client import PromptTarget
 from sot_tui.fleet.status.reviews import DONE, NO_REVIEW, AgentReview
-from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.changes import editor_command, header
 from sot_tui.screens.changes.comment_actions import CommentActions
-from sot_tui.screens.changes.comments import ReviewComments, move_comments_with_their_lines
+from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
 from sot_tui.screens.changes.folding import DiffFolding
-from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
+from sot_tui.screens.changes.loading import DiffLoader
 from sot_tui.screens.changes.navigation import DiffNavigation
+from sot_tui.screens.changes.reloading import DiffReloader
 from sot_tui.screens.changes.review_request import request_or_cancel_review
 from sot_tui.screens.changes.status_text import would_merge_only_commit
 from sot_tui.screens.list import accepted
@@ -42,7 +36,6 @@ from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 from sot_tui.work import diff
-from sot_tui.work.review.values import DiffRange
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -73,29 +66,22 @@ class ChangesScreen(BaseScreen[None]):
         self.comments, self.files = ReviewComments(machine, folder), ChangedFileList()
         self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
         destination = Destination(machine.client, PromptTarget(folder=folder))
-        self._commenting = CommentActions(
-            self, self._key, self.comments, self.diff, self.files, self._show_comments, destination
-        )
+        self._commenting = CommentActions(self, self.comments, self.diff, self.files, self._show_comments, destination)
         self._editor, self._findings = self._commenting.editor, self._commenting.findings
         self._folding = DiffFolding(self.diff, self.comments, self._rewrap_diff)
         self._navigation = DiffNavigation(self, self.diff, self.files, self._folding, self._findings, self._loader)
         self.search, self._last_review = self._navigation.search, self._agent_review
         self._task_panel = header.TaskPanel(machine)
-        self._shown = make_empty_diff_with_note("Reading the changes …")
-        self._loading_lock = asyncio.Lock()
-        self._failed_at_version = ""
-        """The version whose automatic reload failed. It is not tried again unasked."""
         self._was_shown = False
         self._last_delivery_state: object = None
-        self._layout_width = self._reload_count = 0
-        self._diff_requested = asyncio.Event()
-        self._initial_load = asyncio.create_task(self._load_initial_diff())
+        self._layout_width = 0
+        self._diffs = DiffReloader(self, self._key, folder, self._loader, self._commenting, self._folding)
         review_pass.visit(line)
 
     async def on_compose(self) -> None:
         """Before building the widgets, wait briefly for the diff request to be sent, so that git runs in parallel."""
         with suppress(TimeoutError):
-            await asyncio.wait_for(self._diff_requested.wait(), _REQUEST_WAIT_SECS)
+            await asyncio.wait_for(self._diffs.requested.wait(), _REQUEST_WAIT_SECS)
 
     def compose(self) -> ComposeResult:
         yield StuckLockBanner(self.window_state)
@@ -116,136 +102,36 @@ class ChangesScreen(BaseScreen[None]):
 
     # -- loading -------------------------------------------------------------------------------------------------------
 
-    async def _load_initial_diff(self) -> LoadedDiff:
-        """Load the review comments and the first diff.
-
-        In a large repository this diff covers only the files already known to have changed. A later load finds the
-        rest.
-        """
-        await self._load_review()
-        self._mark_untested_changes()
-        if self._findings.undecided_ids or self.diff.untested:  # they are about all of the work
-            self._loader.range = DiffRange.SINCE_BASE
-        self._diff_requested.set()
-        try:
-            return await self._load_diff(quick=True)
-        except UnreadableError as error:
-            return make_empty_diff_with_note(
-                f"The changes could not be read: {error.message}. Press "
-                f"{key_label_for('reload', KeyContext.CHANGES)} to try again"
-            )
-
-    def _mark_untested_changes(self) -> None:
-        line = self.window_state.find_agent_list_entry(self._key)
-        check = line and get_current_check(line.agent, self.window_state.now())
-        if (untested := check.evidence.untested if check else ()) != self.diff.untested:
-            self.diff.untested, self._loader.first_paths = untested, {hunk.path for hunk in untested}
-            self.diff.repaint()
-
-    async def _load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
-        loaded = await self._loader.load_diff(quick=quick, current=current)
-        if self.window_state.fleet.stance is EngineRole.HOST:
-            await move_comments_with_their_lines(self.comments, loaded, self._loader)
-        return loaded
-
-    async def _load_review(self) -> None:
-        """Load the saved review comments and viewed-file marks, keeping any that the user added while they loaded."""
-        review = await self.window_state.client.run_command(LoadReview(self._folder))
-        self.comments.merge_stored(review.comments)
-        self.comments.viewed |= set(review.viewed)
-        self._loader.seen = review.seen
-        self.window_state.show_error(review.fault and f"Comments could not be read: {review.fault}")
-
     @property
     def _agent_review(self) -> AgentReview:
         return self.window_state.fleet.reviews.get(self._folder, NO_REVIEW)
-
-    @work(group="findings", exit_on_error=False)
-    async def _load_findings(self) -> None:
-        seen = self._loader.seen
-        await self._load_review()
-        self._loader.seen = seen
-        self._show_comments()
 
     async def on_mount(self) -> None:
         """Start loading, and wait briefly for the result to avoid painting an empty screen first."""
         self.watch(self.diff, "scroll_y", self._editor.place_over_comment, init=False)
         self.refresh_on_clock_tick()
         self._show_initial_diff()
-        await asyncio.wait([self._initial_load], timeout=_FIRST_PAINT_WAIT_SECS)
+        await asyncio.wait([self._diffs.initial_load], timeout=_FIRST_PAINT_WAIT_SECS)
 
     @work(group=OPENING, exit_on_error=False)
     async def _show_initial_diff(self) -> None:
-        self._show_review_diff(await asyncio.shield(self._initial_load))
+        self._diffs.show_diff(await asyncio.shield(self._diffs.initial_load))
         self.call_after_refresh(self._navigation.go_to_first_concern)
-        self.call_after_refresh(self.action_reload)
-
-    @work(group="changes", exit_on_error=False)
-    async def action_reload(self, *, by_user: bool = True) -> None:
-        """Reload the changes from git. If several reloads are waiting, only the last one runs."""
-        self._reload_count = request = self._reload_count + 1
-        async with self._loading_lock:
-            if request != self._reload_count:
-                return
-            if not self._shown.status.at:
-                await self._load_review()
-            try:
-                loaded = await self._load_diff(current=self._shown)
-            except UnreadableError as error:  # keep what is shown
-                status = self.window_state.fleet.git.get(self._folder)
-                self._failed_at_version = status.version if status else ""
-                self.window_state.show_error(f"The changes could not be read: {error.message}")
-                return
-            if loaded.rows is self._shown.rows:
-                self._shown = loaded
-                self._mark_shown_diff_seen(by_user=by_user)
-            elif not (self._editor.editing_id or self.diff.range_from):
-                self._show_review_diff(loaded, by_user=by_user)
-        self.refresh_from_agent_snapshot()
-
-    @work(group=OPENING, exit_on_error=False)
-    async def action_next_view(self, number: str = "") -> None:
-        """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
-        async with self._loading_lock:
-            previous = self._loader.range
-            self._loader.range = DiffRange((int(number) - 1 if number else previous.value + 1) % len(DiffRange))
-            try:
-                self._show_review_diff(await self._load_diff(quick=True))
-            except UnreadableError as error:
-                self._loader.range = previous
-                self.window_state.show_error(f"The changes could not be read: {error.message}")
-
-    def _show_review_diff(self, loaded: LoadedDiff, *, by_user: bool = True) -> None:
-        self._close_comment_editor("back")
-        self._shown = loaded
-        self._folding.show_diff(loaded)
-        self._mark_shown_diff_seen(by_user=by_user)
-        self.refresh_on_clock_tick()
-
-    def _mark_shown_diff_seen(self, *, by_user: bool = True) -> None:
-        may_write = self.window_state.fleet.stance is EngineRole.HOST
-        if by_user and may_write and self._shown.version.tree and self._loader.range is not DiffRange.UNCOMMITTED:
-            self.comments.mark_diff_version_seen(self._shown.version)
+        self.call_after_refresh(self._diffs.action_reload)
 
     def refresh_from_agent_snapshot(self) -> None:
         """Update the delivery status of sent comments, and reload if the agent has made new changes."""
         fleet, line = self.window_state.fleet, self.window_state.find_agent_list_entry(self._key)
-        if not self.is_open or not self._shown.status.at:
+        if not self.is_open or not self._diffs.shown.status.at:
             return
         if line and self._last_delivery_state != (now := (line.agent.mail, fleet.events, line.state, fleet.queues)):
             self._last_delivery_state = now
             self._update_delivery_status(line.agent.address)
-        self._mark_untested_changes()
+        self._diffs.mark_untested_changes()
         earlier, self._last_review = self._last_review, self._agent_review
         if self._last_review.state == DONE and (earlier.id, earlier.state) != (self._last_review.id, DONE):
-            self._load_findings()
-        status = fleet.git.get(self._folder)
-        busy = self._editor.editing_id or self.diff.range_from or self._loading_lock.locked()
-        if status and status.at >= self._shown.status.at and not busy:
-            if status.version == self._shown.status.version:
-                self._shown = self._shown._replace(status=status)
-            elif status.at > self._shown.status.at and status.version != self._failed_at_version:
-                self.action_reload(by_user=False)
+            self._diffs.load_findings()
+        self._diffs.follow_git_status()
         self.refresh_on_clock_tick()
 
     @work(group="follow", exclusive=True, exit_on_error=False)
@@ -255,7 +141,7 @@ class ChangesScreen(BaseScreen[None]):
 
     async def on_unmount(self) -> None:
         """Save the comments, however the screen was closed."""
-        self._initial_load.cancel()
+        self._diffs.initial_load.cancel()
         await self.comments.save_pending_comments()
 
     # -- display -------------------------------------------------------------------------------------------------------
@@ -269,7 +155,8 @@ class ChangesScreen(BaseScreen[None]):
         """Update the headers above the file list and the diff."""
         if not self.diff.is_attached:
             return
-        shown, now, width, sidebar = self._shown, self.window_state.now(), self.app.size.width, self._sidebar_width
+        shown, now = self._diffs.shown, self.window_state.now()
+        width, sidebar = self.app.size.width, self._sidebar_width
         line = self.window_state.find_agent_list_entry(self._key)
         self._task_panel.show_task(line, self._pass.describe_progress(self._key))
         self.set_widget_text("changes-name", header.format_line_counts(shown, (sidebar or width + 1) - 3))
@@ -307,7 +194,7 @@ class ChangesScreen(BaseScreen[None]):
     def _show_comments(self) -> None:
         if self.diff.is_attached:
             self.diff.insert_comments_under_lines(list(self.comments.by_id.values()))
-            self.files.show_files_and_comments(self._shown.diff.files, self.comments, self._editor.editing_id)
+            self.files.show_files_and_comments(self._diffs.shown.diff.files, self.comments, self._editor.editing_id)
             self._editor.place_over_comment()
             self.update_key_hint_line()
             self.refresh_on_clock_tick()
@@ -366,7 +253,7 @@ class ChangesScreen(BaseScreen[None]):
     def action_accept_task(self) -> None:
         if line := self.window_state.find_agent_list_entry(self._key):
             self.window_state.marked.discard(line.identity)  # a mark of an earlier version would take this with it
-            accepted.accept(self.window_state, line, self._shown.status)
+            accepted.accept(self.window_state, line, self._diffs.shown.status)
             self.action_next_waiting()
 
     def action_next_waiting(self) -> None:
@@ -390,7 +277,8 @@ class ChangesScreen(BaseScreen[None]):
             open_merge_dialog(self.app, self.window_state, [line])
 
     def get_action_owner(self, name: str) -> object:
-        return next(owner for owner in (self, self._commenting, self._navigation) if hasattr(owner, f"action_{name}"))
+        owners = (self, self._commenting, self._navigation, self._diffs)
+        return next(owner for owner in owners if hasattr(owner, f"action_{name}"))
 
     # -- available actions ---------------------------------------------------------------------------------------------
 
@@ -404,7 +292,7 @@ class ChangesScreen(BaseScreen[None]):
             "Only a finished task with unmerged work can be accepted": name == "accept_task"
             and not (line and accepted.find_work_to_accept(self.window_state, line)),
             "Its changes have not been read, so they cannot be accepted": name == "accept_task"
-            and not self._shown.version.tree,
+            and not self._diffs.shown.version.tree,
             f"{self._agent_name} has no result to show": name == "switch_view" and not self._task_panel.display,
             (
                 f"That file is on {self.window_state.machine}. To edit it there, press "
@@ -439,7 +327,7 @@ class ChangesScreen(BaseScreen[None]):
             return "diff"
         if action.name == "merge" and (count := len(accepted.list_accepted(self.window_state))):
             return f"merge {count} accepted"
-        if action.name == "merge" and would_merge_only_commit(self._shown.status):
+        if action.name == "merge" and would_merge_only_commit(self._diffs.shown.status):
             return "commit"
         if action.name == "accept_task" and self._pass.find_next(self._key):
             return "accept and next"
@@ -453,8 +341,8 @@ class ChangesScreen(BaseScreen[None]):
 
     @work(group="outside", exit_on_error=False)
     async def action_open_editor(self) -> None:
-        await editor_command.open_line_at_cursor(self.window_state, self.diff, self._shown, self._loader.range)
-        self.action_reload(by_user=False)
+        await editor_command.open_line_at_cursor(self.window_state, self.diff, self._diffs.shown, self._loader.range)
+        self._diffs.action_reload(by_user=False)
 
     def action_review(self) -> None:
         if line := self.window_state.find_agent_list_entry(self._key):
@@ -475,7 +363,7 @@ class ChangesScreen(BaseScreen[None]):
     def on_descendant_focus(self) -> None:
         """Stop editing the comment when the user clicks elsewhere."""
         if self.focused in {self.diff, self.files, self.search.field}:
-            self._close_comment_editor("back")
+            self._commenting.close_editor("back")
 
     def action_typed(self, name: str) -> None:
         """Run the named action in the search field or the comment editor, whichever has focus."""
@@ -487,22 +375,13 @@ class ChangesScreen(BaseScreen[None]):
         elif name == "open_editor":
             self.start_worker(partial(self._editor.edit_in_editor, self.window_state))
         elif not self._editor.field.start_own_action(name):
-            self._close_comment_editor(name)
-
-    def _close_comment_editor(self, action: str) -> None:
-        """Close the comment editor, if it is open.
-
-        A new comment counts as finished, unless `action` is `back`, which leaves it as a draft.
-        """
-        if self._editor.editing_id:
-            self._editor.close(is_finished=action != "back")
-            self.refresh_from_agent_snapshot()
+            self._commenting.close_editor(name)
 
     @work(group="send", exit_on_error=False)
     async def action_send(self) -> None:
         """Send the comments. Sending continues if the screen is closed."""
         if line := self.window_state.find_agent_list_entry(self._key):
-            self._mark_shown_diff_seen()
+            self._diffs.mark_shown_diff_seen()
             accepted.unmark(self.window_state, line)
             self.comments.send_task = asyncio.create_task(self.comments.send(line))
             await asyncio.shield(self.comments.send_task)

@@ -15,6 +15,7 @@ from sot_tui.screens.actions import TABLE, KeyContext
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.changes.comment_actions import CommentActions
 from sot_tui.screens.changes.navigation import DiffNavigation
+from sot_tui.screens.changes.reloading import DiffReloader
 from sot_tui.screens.changes.screen import ChangesScreen
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.details import AgentDetailsDialog
@@ -182,7 +183,7 @@ def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: action
     groups = {
         KeyContext.AGENTS: in_list,
         KeyContext.TERMINAL: in_list,
-        KeyContext.CHANGES: (CommentActions, DiffNavigation),
+        KeyContext.CHANGES: (CommentActions, DiffNavigation, DiffReloader),
     }
     owners = [SCREENS[action.where], *groups.get(action.where, ())]
     assert sum(callable(getattr(owner, f"action_{action.name}", None)) for owner in owners) == 1

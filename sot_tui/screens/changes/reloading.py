@@ -1,0 +1,154 @@
+"""Decides which diff the review shows, and when it is read again.
+
+A diff is marked as seen only if the user opened or reloaded it, not after an automatic refresh. Refreshing is suspended
+while the user writes a comment or selects a range.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.engine.client import LoadReview
+from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.values import EngineRole
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
+from sot_tui.screens.changes.comments import move_comments_with_their_lines
+from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
+from sot_tui.work.review.values import DiffRange
+
+if TYPE_CHECKING:
+    from sot_tui.screens.changes.comment_actions import CommentActions
+    from sot_tui.screens.changes.folding import DiffFolding
+
+
+class DiffReloader(ActionGroup):
+    """Begins to load at once, so that git runs while the screen is built. `key` is the agent's key in the list."""
+
+    def __init__(
+        self,
+        screen: BaseScreen[None],
+        key: str,
+        folder: str,
+        loader: DiffLoader,
+        commenting: CommentActions,
+        folding: DiffFolding,
+    ) -> None:
+        super().__init__(screen)
+        self._key, self._folder, self._loader, self._folding = key, folder, loader, folding
+        self._commenting, self._comments, self._view = commenting, commenting.comments, commenting.diff
+        self.shown = make_empty_diff_with_note("Reading the changes …")
+        self._lock, self._reload_count = asyncio.Lock(), 0
+        self._failed_at_version = ""
+        """The version whose automatic reload failed. It is not tried again unasked."""
+        self.requested = asyncio.Event()
+        self.initial_load = asyncio.create_task(self._load_initial_diff())
+
+    @property
+    def _is_user_busy(self) -> bool:
+        return bool(self._commenting.editor.editing_id or self._view.range_from)
+
+    def follow_git_status(self) -> None:
+        """Reload if the agent has made new changes."""
+        status, shown = self.window_state.fleet.git.get(self._folder), self.shown.status
+        if status and status.at >= shown.at and not (self._is_user_busy or self._lock.locked()):
+            if status.version == shown.version:
+                self.shown = self.shown._replace(status=status)
+            elif status.at > shown.at and status.version != self._failed_at_version:
+                self.action_reload(by_user=False)
+
+    async def _load_initial_diff(self) -> LoadedDiff:
+        """Load the review comments and the first diff.
+
+        In a large repository this diff covers only the files already known to have changed. A later load finds the
+        rest.
+        """
+        await self._load_review()
+        self.mark_untested_changes()
+        if self._commenting.findings.undecided_ids or self._view.untested:  # they are about all of the work
+            self._loader.range = DiffRange.SINCE_BASE
+        self.requested.set()
+        try:
+            return await self._load_diff(quick=True)
+        except UnreadableError as error:
+            return make_empty_diff_with_note(
+                f"The changes could not be read: {error.message}. Press "
+                f"{key_label_for('reload', KeyContext.CHANGES)} to try again"
+            )
+
+    def mark_untested_changes(self) -> None:
+        line = self.window_state.find_agent_list_entry(self._key)
+        check = line and get_current_check(line.agent, self.window_state.now())
+        if (untested := check.evidence.untested if check else ()) != self._view.untested:
+            self._view.untested, self._loader.first_paths = untested, {hunk.path for hunk in untested}
+            self._view.repaint()
+
+    async def _load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
+        loaded = await self._loader.load_diff(quick=quick, current=current)
+        if self.window_state.fleet.stance is EngineRole.HOST:
+            await move_comments_with_their_lines(self._comments, loaded, self._loader)
+        return loaded
+
+    async def _load_review(self) -> None:
+        """Load the saved review comments and viewed-file marks, keeping any that the user added while they loaded."""
+        review = await self.window_state.client.run_command(LoadReview(self._folder))
+        self._comments.merge_stored(review.comments)
+        self._comments.viewed |= set(review.viewed)
+        self._loader.seen = review.seen
+        self.window_state.show_error(review.fault and f"Comments could not be read: {review.fault}")
+
+    @in_worker("findings")
+    async def load_findings(self) -> None:
+        seen = self._loader.seen
+        await self._load_review()
+        self._loader.seen = seen
+        self._commenting.redraw()
+
+    @in_worker("changes")
+    async def action_reload(self, *, by_user: bool = True) -> None:
+        """Reload the changes from git. If several reloads are waiting, only the last one runs."""
+        self._reload_count = request = self._reload_count + 1
+        async with self._lock:
+            if request != self._reload_count:
+                return
+            if not self.shown.status.at:
+                await self._load_review()
+            try:
+                loaded = await self._load_diff(current=self.shown)
+            except UnreadableError as error:  # keep what is shown
+                status = self.window_state.fleet.git.get(self._folder)
+                self._failed_at_version = status.version if status else ""
+                self.window_state.show_error(f"The changes could not be read: {error.message}")
+                return
+            if loaded.rows is self.shown.rows:
+                self.shown = loaded
+                self.mark_shown_diff_seen(by_user=by_user)
+            elif not self._is_user_busy:
+                self.show_diff(loaded, by_user=by_user)
+        self._screen.refresh_from_agent_snapshot()
+
+    @in_worker(OPENING)
+    async def action_next_view(self, number: str = "") -> None:
+        """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
+        async with self._lock:
+            previous = self._loader.range
+            self._loader.range = DiffRange((int(number) - 1 if number else previous.value + 1) % len(DiffRange))
+            try:
+                self.show_diff(await self._load_diff(quick=True))
+            except UnreadableError as error:
+                self._loader.range = previous
+                self.window_state.show_error(f"The changes could not be read: {error.message}")
+
+    def show_diff(self, loaded: LoadedDiff, *, by_user: bool = True) -> None:
+        self._commenting.close_editor("back")
+        self.shown = loaded
+        self._folding.show_diff(loaded)
+        self.mark_shown_diff_seen(by_user=by_user)
+        self._screen.refresh_on_clock_tick()
+
+    def mark_shown_diff_seen(self, *, by_user: bool = True) -> None:
+        may_write = self.window_state.fleet.stance is EngineRole.HOST
+        if by_user and may_write and self.shown.version.tree and self._loader.range is not DiffRange.UNCOMMITTED:
+            self._comments.mark_diff_version_seen(self.shown.version)
