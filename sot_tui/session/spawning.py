@@ -95,7 +95,9 @@ def spawn_agent(
         non_user_reason = user_check.explain_why_caller_is_not_user(home, environ, home.procs.pid())
         request, daemon = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
         notes, ended = daemon.notes, addresses_of_ended_agents(home, environ, snapshot, project)
-        for attempts_left in reversed(range(len(names.TIERS))):  # a concurrent spawn may take a handle first
+        attempts_left = len(names.TIERS)  # a concurrent spawn may take a handle first
+        while True:
+            attempts_left -= 1
             owners = AddressOwnerLookup(home, environ, project)
             plan = _choose_address_and_label(daemon, context, snapshot, owners, request, ended)
             try:
