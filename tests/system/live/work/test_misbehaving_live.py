@@ -59,10 +59,15 @@ def test_only_a_finished_task_passes_and_starts_its_follower(night, open_dashboa
 
 def test_night_of_every_kind_of_trouble(night, open_dashboard):
     night.allow(3)
-    night.plan_list("- loops\n- loops2 hangs", "--limit", "1m")
+    night.plan_list("- loops\n- loops2 hangs", "--time-limit", "1m")
     night.plan_list("\n".join(f"- {one}" for one in (*STOCK, "ponders", "idles", "deletes", "works")))
     night.plan_list(
-        "- loopsb\n- pondersb\n- strays\n- worksb", "--agent", "codex", "--limit", "1m", project=night.projects["codex"]
+        "- loopsb\n- pondersb\n- strays\n- worksb",
+        "--agent",
+        "codex",
+        "--time-limit",
+        "1m",
+        project=night.projects["codex"],
     )
     expected = {"ponders": "asks a question", "idles": "changed nothing", "deletes": "removed tests"}
     expected |= {"pondersb": "asks a question", "works": "passed", "worksb": "passed", "strays": "passed"}
