@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
@@ -142,7 +141,7 @@ class DaemonHandover:
                     f"{self._status_text}, but idle agents are not told of new messages until you open sot-tui again"
                 )
             return
-        await self._blocking(partial(self._start_daemon, () if on_leave == "always" else ("--while-rows",)))
+        await self._blocking(self._start_daemon, () if on_leave == "always" else ("--while-rows",))
 
     async def set_agents_still_running_message(self, fleet: Fleet) -> None:
         """Set an exit message that says how many agents keep running, if a background daemon is running any."""

@@ -112,11 +112,9 @@ class PushService:
         self.buttons_fail = False
         """While the service that receives answers is failing, needs are pushed without buttons."""
         self._paused_until, self._started = 0.0, home.clock.now()
-        self._server_thread, self._push_thread, self._disk = (
-            SingleThreadExecutor("notify"),
-            SingleThreadExecutor("push"),
-            SingleThreadExecutor("notify-disk"),
-        )
+        self._server_thread = SingleThreadExecutor("notify")
+        self._push_thread = SingleThreadExecutor("push")
+        self._disk = SingleThreadExecutor("notify-disk")
         self._record: engine_pushes.PushQueueState | None = None
         self._seen: object = None
         self._check_pushes = CheckPushes(self.host, self._started)

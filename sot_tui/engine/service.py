@@ -22,7 +22,6 @@ from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions import prompt_intake, waiting_prompts
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
-from sot_tui.engine.event_log import RefusalLogRateLimiter
 from sot_tui.engine.features import SERVICES
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.git import commands as git_commands
@@ -157,7 +156,7 @@ class Engine:
         """The number of the user's windows in other processes."""
         self._group = asyncio.TaskGroup()
         self._services = ServiceSupervisor(self._group, home.clock, self.core.apply_event)
-        self._refusals = RefusalLogRateLimiter()
+        self._refusals = event_log.RefusalLogRateLimiter()
         self._scanner, self._stamps = core.get(MessageFolderScanner), core.get(RegistryHeartbeatSender)
         self._scanner.after_scan.append(self._check_settings_and_user_address)
         self._terminals = core.get(TerminalServices)

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.labels import AgentLabel, Project
     from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
 
 STATE_LABELS = {
@@ -92,7 +91,7 @@ SortKey = tuple[AgentListSection, int, float, str, str]
 
 class AgentListEntry(NamedTuple):
     agent: AgentView
-    label: AgentLabel
+    label: labels.AgentLabel
     state: State
     why: AttentionReason | None
     """Why the agent needs the user, if it does."""
@@ -104,7 +103,7 @@ class AgentListEntry(NamedTuple):
     """The agent's id among those of all machines: `ID` on this one, `@machine/ID` on another."""
     is_starting: bool = False
     """The agent was just started and has not begun its task yet."""
-    project: Project = _NO_PROJECT
+    project: labels.Project = _NO_PROJECT
     follows: str = ""
     """The folder of the task that this one builds on, or waits for."""
     has_result: bool = False

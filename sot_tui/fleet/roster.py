@@ -13,7 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import agent_keys
 from sot_tui.fleet.agent_view import AgentView
 from sot_tui.fleet.evidence import NO_ENTRY, NO_LINK
-from sot_tui.fleet.planned.values import STARTING_NOTE
+from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values import NO_QUEUE, Agent, Fleet, PendingAgentRequest, RowSnapshot
 from sot_tui.github.values import NO_PULL_REQUEST
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.planned.values import PlannedTask
 
 _BUSY_FIELDS = ("rows", "sessions", "mail")
 _QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests", "checks", "planned")

@@ -131,9 +131,7 @@ class UsageLimitHandler:
         if row is None:
             return CommandOutcome(good=False, sentence="That agent is gone")
         environ = rows.get_start_environment(row.id) or core.environ
-        if error := await self._blocking(
-            partial(explain_account_change_refusal, core.home, row, command.account, environ)
-        ):
+        if error := await self._blocking(explain_account_change_refusal, core.home, row, command.account, environ):
             return CommandOutcome(good=False, sentence=error)
         agent = get_roster(core.fleet).find_in_terminal(row.id)
         was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED

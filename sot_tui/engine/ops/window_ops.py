@@ -64,7 +64,7 @@ async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
     """Return all agents' state as `sot-tui list --json` prints it, and subscribe the caller to the next change."""
     newest = context.client.fleet
     marks = await context.in_thread(UserPreferencesFile(context.home, context.environ).read)
-    encoded = await context.in_thread(partial(as_json.serialize_fleet, newest, context.client.now(), marks))
+    encoded = await context.in_thread(as_json.serialize_fleet, newest, context.client.now(), marks)
     _subscribe_to_fleet(context, request.peer, newest)
     return OpReply({"revision": newest.revision, **encoded})
 
@@ -116,9 +116,7 @@ def identify_command_sender(peer: PeerConnection) -> CommandOrigin:
 
 async def refuse_unless_peer_is_user(context: OpContext, peer: PeerConnection) -> OpReply | None:
     """Return an error reply if the client process is not run by the user (an agent, for example); otherwise None."""
-    reason = await context.in_thread(
-        partial(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
-    )
+    reason = await context.in_thread(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
     return (
         build_error_reply(NOT_A_PERSON, f"only a person may do this, and not this process: {reason}")
         if reason
@@ -282,9 +280,7 @@ def split_reply_and_return_first_part(peer: PeerConnection, text: str, ticket: i
 async def _explain_why_peer_is_not_user(context: OpContext, peer: PeerConnection) -> str:
     """Return why the peer is not one of the user's own processes; empty if it is."""
     pid = peer.pid
-    reason = (
-        await context.in_thread(partial(context.why_not_user, context.home, pid)) if pid else "it is not shown here"
-    )
+    reason = await context.in_thread(context.why_not_user, context.home, pid) if pid else "it is not shown here"
     return f"process {pid}: {reason}; only a person's own process may ask for it" if reason else ""
 
 

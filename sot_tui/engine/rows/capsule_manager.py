@@ -101,9 +101,7 @@ class CapsuleManager:
     # -- starting ------------------------------------------------------------------------------------------------------
 
     async def resolve_agent_environment(self, caller_pid: int) -> Mapping[str, str]:
-        return await self._starting(
-            lambda: environment_origin.resolve_agent_environment(self._home, self._environ, caller_pid)
-        )
+        return await self._starting(environment_origin.resolve_agent_environment, self._home, self._environ, caller_pid)
 
     async def resolve_restart_environment(self, row: Row, caller_pid: int) -> Mapping[str, str]:
         """A planned task that we restart or have stopped by ourselves gets what it was planned with."""
@@ -112,7 +110,7 @@ class CapsuleManager:
         return planned or await self.resolve_agent_environment(caller_pid)
 
     async def read_shell(self, environ: Mapping[str, str], row: Row | NewTerminalSpec) -> agent_shell.AgentShell:
-        return await self._starting(partial(agent_shell.read_for_terminal, self._home, environ, row))
+        return await self._starting(agent_shell.read_for_terminal, self._home, environ, row)
 
     async def start_capsule(
         self, managed: ManagedTerminal, *, resumes: bool, shell: agent_shell.AgentShell | None = None
@@ -132,7 +130,7 @@ class CapsuleManager:
             self._log(f"agent '{row.slug}': {note}", False)
         try:
             prepared = await self._blocking(
-                partial(launch.prepare_launch, self._home, row, shell, self.engine_info, resumes=resumes)
+                launch.prepare_launch, self._home, row, shell, self.engine_info, resumes=resumes
             )
             request = capsule_start.CapsuleStartRequest(
                 folder=paths.row_folder(self._environ, row.id),
@@ -186,7 +184,7 @@ class CapsuleManager:
             if await self._ensure_connected(managed):
                 if await self._fetch_status_and_update_terminal(managed) and managed.status:
                     managed.environ = await self._blocking(
-                        partial(environment_origin.read_capsule_environment, self._environ, managed.status.pid)
+                        environment_origin.read_capsule_environment, self._environ, managed.status.pid
                     )
                 return
             if await self._update_phase_from_run_record(managed):

@@ -21,7 +21,6 @@ from sot_tui.agents.definition import AgentDefinition, Argv, expand_home
 from sot_tui.agents.doors import own_server
 from sot_tui.base import paths, user_input
 from sot_tui.base.errors import SotError
-from sot_tui.base.paths import split_worktree_path
 from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows.resume import resuming
@@ -247,7 +246,7 @@ def _choose_shell_script(table: AgentDefinition, shell: AgentShell, agent_env: M
 def _pass_on_trust(row: Row, agent_env: Mapping[str, str]) -> Argv:
     """Return the arguments with which an agent trusts a worktree that we made, if it trusts the repository."""
     root = os.path.realpath(row.root)
-    repository = split_worktree_path(root)[1]
+    repository = paths.split_worktree_path(root)[1]
     # Any folder can have such a name, so the repository itself must list it.
     if not repository or root not in map(os.path.realpath, worktrees.list_created_worktrees(repository)):
         return ()

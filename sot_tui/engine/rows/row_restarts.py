@@ -57,7 +57,7 @@ class RowRestarts:
             session = session._replace(pid=0, door="", maybe_left=False, unseen=False)
             folder = self._capsules.get_terminal_state_folder(managed)
             try:
-                await self._blocking(partial(last_session.write, self._home.disk, folder, managed.row.run, session))
+                await self._blocking(last_session.write, self._home.disk, folder, managed.row.run, session)
             except OSError:
                 return
             if is_still_finished():
@@ -84,7 +84,7 @@ class RowRestarts:
                 )
             managed.environ = await self.choose_successor_environment(key, managed.row.agent, caller_pid)
             try:
-                await self._blocking(partial(copy_conversation, managed.environ))
+                await self._blocking(copy_conversation, managed.environ)
                 await self._table.save_changes(managed, account=account)
             except OSError as error:
                 refused = TerminalRequestRefused(

@@ -24,7 +24,6 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.terminals.unfinished_turns import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.wake import dialog
-from sot_tui.wake.dialog import RECHECK_SECS, DialogDebouncer
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
@@ -53,7 +52,7 @@ class _TrackedAgentProcess:
     since: float = 0.0
     report: StatusReport = NO_REPORT
     screen: StatusReport = NO_REPORT
-    dialog_reads: DialogDebouncer = field(default_factory=DialogDebouncer)
+    dialog_reads: dialog.DialogDebouncer = field(default_factory=dialog.DialogDebouncer)
     needs_read: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the screen needs to be read."""
     urgent: asyncio.Event = field(default_factory=asyncio.Event)
@@ -147,7 +146,7 @@ class TerminalStateTracker:
 
     async def _track_agent_process(self, row_id: str, capsule: CapsuleClient, run: _TrackedAgentProcess) -> None:
         self._tables = (
-            await self._blocking(partial(custom_agents.load_agent_definitions, self._home.disk, self._environ))
+            await self._blocking(custom_agents.load_agent_definitions, self._home.disk, self._environ)
         ).tables
         row = self._rows.find_terminal(row_id)
         if row is None:
@@ -172,9 +171,9 @@ class TerminalStateTracker:
                     or run.report.is_blocked
                     or run.table.screen
                 )
-                await asyncio.sleep(RECHECK_SECS)
+                await asyncio.sleep(dialog.RECHECK_SECS)
                 if not read_again_soon:
-                    await wait_for_event(run.urgent, READ_SECS - RECHECK_SECS)
+                    await wait_for_event(run.urgent, READ_SECS - dialog.RECHECK_SECS)
 
     def _update_from_terminal_status(self, row: Row, run: _TrackedAgentProcess, signs: TerminalStatus) -> None:
         """Update an agent's tracked state from the signals that its terminal reported."""
@@ -188,7 +187,7 @@ class TerminalStateTracker:
             report
         ) != _get_open_dialog_fingerprint(run.report)
         if is_new_state:
-            run.screen, run.dialog_reads = NO_REPORT, DialogDebouncer()
+            run.screen, run.dialog_reads = NO_REPORT, dialog.DialogDebouncer()
         if is_new_state or report.state != run.report.state:
             run.needs_read.set()
             if report.is_blocked or report.source != REPORT:
@@ -204,7 +203,7 @@ class TerminalStateTracker:
         if not (snapshot.lag or snapshot.synchronizing):
             open_dialog, now = dialog.detect_dialog(snapshot.screen), self._home.clock.now()
             run.dialog_reads = (
-                DialogDebouncer(open_dialog, open_dialog)
+                dialog.DialogDebouncer(open_dialog, open_dialog)
                 if run.report.is_blocked
                 else run.dialog_reads.record_detected_dialog(open_dialog)
             )

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, SETTING_UP, WORKING, StatusReport
@@ -118,7 +117,7 @@ class UnfinishedTurnStore:
         while saved != (fields := {"turns": self._turns, "unseen": self._unseen, "stopped": self._stopped}):
             saved = fields
             with suppress(OSError):  # the next change tries again
-                await self._blocking(partial(self._file.write, encode_value(fields), _parse_turns))
+                await self._blocking(self._file.write, encode_value(fields), _parse_turns)
 
 
 def _without(turns: _Turns, row_id: str) -> _Turns:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, TranscriptEntry
 from sot_tui.base import clock, paths
-from sot_tui.base.clock import format_duration
 from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedTasksThisWeek, ListFinishedWork
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.morning import TaskOutcome
@@ -50,7 +49,7 @@ class _AbsenceTask(NamedTuple):
 
     @property
     def time(self) -> str:
-        return format_duration(sum(turn.secs for turn in self.turns)) if self.turns else ""
+        return clock.format_duration(sum(turn.secs for turn in self.turns)) if self.turns else ""
 
     @property
     def cost(self) -> str:
@@ -108,7 +107,7 @@ class AbsenceSection:
     def _format_totals(self) -> str:
         secs = sum(turn.secs for task in self.tasks.values() for turn in task.turns)
         cost = morning.format_total_cost(task.result for task in self.tasks.values())
-        return " · ".join(filter(None, (f"{format_duration(secs)} of work" if secs else "", cost)))
+        return " · ".join(filter(None, (f"{clock.format_duration(secs)} of work" if secs else "", cost)))
 
     def get_transcript(self, key: str) -> Transcript:
         if task := self.tasks.get(key):

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import AllowRequests, SetAwayMode
 from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import is_snoozed
-from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 
 if TYPE_CHECKING:
@@ -42,8 +41,7 @@ class AgentActions(ActionGroup):
 
     def action_copy(self) -> None:
         handle = self.selection.get_selected_entry_or_raise().agent.address
-        self._screen.app.copy_to_clipboard(handle)
-        self.window_state.show_success(show.format_clipboard_notice(handle))
+        self._screen.copy_with_notice(handle, handle)
 
     @in_worker("aside")
     async def action_snooze(self) -> None:
@@ -71,7 +69,7 @@ class AgentActions(ActionGroup):
         dialog = ConfirmDialog(machine, f"Allow this once for {len(asked)} tasks?", facts, "Allow all")
         if await self._screen.push_screen_and_await_result(dialog):
             ids = tuple(request.id for _, request in asked)
-            machine.show_command_result(await machine.client.run_command(AllowRequests(ids)))
+            await machine.run_and_report(AllowRequests(ids))
 
     @in_worker("away")
     async def action_away(self) -> None:

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.base.paths import split_worktree_path
 from sot_tui.engine.client import (
     CommandOutcome,
     DiscardPreview,
@@ -57,7 +56,7 @@ class _AgentToEnd(NamedTuple):
         """The status of its worktree, if sot-tui created that. Claude Code's own worktrees are never removed."""
         git = status_text.find_git_status(self.machine.fleet, self.entry)
         is_side_shell = self.terminal is not None and self.terminal.beside
-        is_ours = git and not is_side_shell and "-wt-" in os.path.basename(split_worktree_path(git.top)[0])
+        is_ours = git and not is_side_shell and "-wt-" in os.path.basename(paths.split_worktree_path(git.top)[0])
         return git if is_ours else None
 
     @property

@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.terminal.question import DetectedTerminalDialog
     from sot_tui.screens.window_state import WindowState
     from sot_tui.wake.terminal import ScreenSnapshot
@@ -53,7 +52,7 @@ _PLACEHOLDER_ROWS = RECENT_MESSAGES + 6
 class ShownQuestionState(NamedTuple):
     """The question that the pane shows, and whether the user could read all of it."""
 
-    question: AgentQuestion | None = None
+    question: questions.AgentQuestion | None = None
     fully_visible: bool = False
     """Whether it is on the screen, and every row of it has been."""
 
@@ -356,7 +355,7 @@ class AgentPane(Horizontal):
         return ShownQuestionState(asked, self._is_question_fully_visible() and bool(shown) and not asked.is_cut), shown
 
     def _show_question_below_conversation(
-        self, line: AgentListEntry, request: AgentQuestion | None, width: int
+        self, line: AgentListEntry, request: questions.AgentQuestion | None, width: int
     ) -> tuple[ShownQuestionState, range]:
         fleet = self._window_state.fleet
         now = self._window_state.now()
@@ -380,7 +379,7 @@ class AgentPane(Horizontal):
 
     def _find_open_request_and_dialog(
         self, line: AgentListEntry | None
-    ) -> tuple[AgentQuestion | None, DetectedTerminalDialog | None]:
+    ) -> tuple[questions.AgentQuestion | None, DetectedTerminalDialog | None]:
         """Return a blocked agent's first open request, and the dialog detected in its terminal. Either may be None."""
         if line is None or line.state is not State.BLOCKED or self._window_state.outage:
             return None, None
@@ -398,13 +397,13 @@ class AgentPane(Horizontal):
         panel = self._labels["panel"]
         return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
 
-    def _does_question_fit_in_pane(self, asked: AgentQuestion, width: int, gap: int = 0) -> bool:
+    def _does_question_fit_in_pane(self, asked: questions.AgentQuestion, width: int, gap: int = 0) -> bool:
         return (
             self.request_view.count_rows_needed_for_question(asked, width) + gap < self._rows_between_header_and_panel()
         )
 
     def _show_question_in_question_view(
-        self, asked: AgentQuestion, width: int, gap: int = 0
+        self, asked: questions.AgentQuestion, width: int, gap: int = 0
     ) -> tuple[ShownQuestionState, range]:
         view = self.request_view
         view.show_question(

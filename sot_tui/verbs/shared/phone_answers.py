@@ -64,11 +64,9 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         raise RefusedError(
             "notifications are off or not set up: press P in the dashboard, or see sot-tui notify --help"
         )
-    host, base, code = (
-        settings.short_host_name(home),
-        settings.notify_state_dir(os.environ),
-        offers.generate_secret_button_code(),
-    )
+    host = settings.short_host_name(home)
+    base = settings.notify_state_dir(os.environ)
+    code = offers.generate_secret_button_code()
     setting = switch.PhoneAnswerSettings(
         switch.hash_secret(target.url),
         switch.ANSWER_TOPIC_PREFIX + offers.generate_secret_button_code(),

@@ -12,7 +12,6 @@ from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import from_registry, scan
 from sot_tui.fleet.evidence import Moment, is_newly_registered
 from sot_tui.fleet.roster import get_roster
@@ -23,7 +22,6 @@ from sot_tui.work import git, remove_worktree, worktrees
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.work.worktrees import WorktreeState
 
 USAGE = """\
 Examples:
@@ -124,10 +122,10 @@ def _worktree_as_json(state: worktrees.WorktreeState, cwd: str) -> dict[str, Any
 def find_addresses_of_ended_agents(home: CommHome) -> set[str]:
     """Return the addresses of the agents whose terminal in sot-tui is known to have ended."""
     fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
-    if isinstance(fleet, RegistryReadFailed):
+    if isinstance(fleet, registry.RegistryReadFailed):
         return set()
     return {agent.address for agent in get_roster(fleet) if agent.is_registered and (agent.ended or agent.is_resting)}
 
 
-def exclude_from_live_agents(states: list[WorktreeState], ended: set[str]) -> list[WorktreeState]:
+def exclude_from_live_agents(states: list[worktrees.WorktreeState], ended: set[str]) -> list[worktrees.WorktreeState]:
     return [state._replace(live=tuple(handle for handle in state.live if handle not in ended)) for state in states]
