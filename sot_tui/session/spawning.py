@@ -25,7 +25,7 @@ from sot_tui.session.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.wire import links, topology
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from typing import Any
 
     from sot_tui.comm.home import CommHome
@@ -95,17 +95,13 @@ def spawn_agent(
         non_user_reason = user_check.explain_why_caller_is_not_user(home, environ, home.procs.pid())
         request, daemon = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
         notes, ended = daemon.notes, addresses_of_ended_agents(home, environ, snapshot, project)
-        attempts_left = len(names.TIERS)  # a concurrent spawn may take a handle first
-        while True:
-            attempts_left -= 1
-            owners = AddressOwnerLookup(home, environ, project)
-            plan = _choose_address_and_label(daemon, context, snapshot, owners, request, ended)
-            try:
-                row_id, warnings = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
-                break
-            except TerminalRequestFailure as failure:
-                if not (attempts_left and failure.is_handle_taken):
-                    raise
+        plan, row_id, warnings = _create_terminal(
+            daemon,
+            request,
+            lambda: _choose_address_and_label(
+                daemon, context, snapshot, AddressOwnerLookup(home, environ, project), request, ended
+            ),
+        )
     except TerminalRequestFailure as failure:
         result = "whether a terminal was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
         return TerminalCommandFailure(f"FAILED: {failure.message}; {result}", notes)
@@ -121,6 +117,20 @@ def spawn_agent(
     return _deliver_task_when_agent_is_ready(
         daemon._replace(notes=notes), context, plan, row_id, request, non_user_reason=non_user_reason, timeout=timeout
     )
+
+
+def _create_terminal(
+    daemon: DaemonRequestSettings, request: SpawnRequest, make_plan: Callable[[], SpawnPlan]
+) -> tuple[SpawnPlan, str, list[str]]:
+    """Return the plan, the new terminal's id and any warnings. Plans again if a concurrent spawn takes the handle."""
+    attempts_left = len(names.TIERS)
+    while True:
+        plan, attempts_left = make_plan(), attempts_left - 1
+        try:
+            return plan, *rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
+        except TerminalRequestFailure as failure:
+            if not (attempts_left and failure.is_handle_taken):
+                raise
 
 
 def _deliver_task_when_agent_is_ready(

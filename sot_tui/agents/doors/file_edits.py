@@ -1,20 +1,20 @@
-"""Previews the change that a Claude Code editing tool would make to a file's current contents, as a unified diff."""
+"""Previews the change that a Claude Code editing tool would make to a file's current contents."""
 
 from __future__ import annotations
 
 import errno
 import json
 import os
-from difflib import SequenceMatcher
 from hashlib import sha256
 
+from sot_tui.agents.doors import diffs
 from sot_tui.agents.doors.request_form import list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.disk import NotRegularFileError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Mapping
     from typing import Any
 
     from sot_tui.base.disk import Disk
@@ -22,10 +22,6 @@ if TYPE_CHECKING:
 MAX_BYTES = 2 << 20
 DIFFED_FIELDS = frozenset({"content", "old_string", "new_string", "edits", "new_source"})
 """The fields of a tool's input that the diff replaces."""
-NO_FILE = "/dev/null"
-_CONTEXT = 3
-_MAX_COMPARED_LINES = 5000
-"""Matching is quadratic at worst, so a longer changed region is shown as entirely removed and added."""
 
 
 class FileSnapshot(NamedTuple):
@@ -92,7 +88,7 @@ def preview_edit_as_diff(tool: str, tool_input: Mapping[str, Any], file: FileSna
             new = _apply_edit_to_text(edit, new)
     if old == new and file.text is not None:
         raise NoDiffError("its text would stay the same")
-    return build_unified_diff(NO_FILE if file.text is None else name, old, name, new)
+    return diffs.build_unified_diff(diffs.NO_FILE if file.text is None else name, old, name, new)
 
 
 def _get_required_string_field(fields: object, key: str) -> str:
@@ -140,63 +136,3 @@ def _get_old_and_new_cell_source(tool_input: Mapping[str, Any], notebook: str) -
 
 def _ensure_final_newline(source: str) -> str:
     return source.removesuffix("\n") + "\n" if source else ""
-
-
-def format_diff_header(old_path: str, new_path: str) -> tuple[str, str]:
-    """Return a diff's `---` and `+++` lines. Unprintable paths are quoted, so that they cannot inject lines."""
-    old, new = (path if path.isprintable() else json.dumps(path) for path in (old_path, new_path))
-    return f"--- {old}", f"+++ {new}"
-
-
-def build_unified_diff(old_path: str, old: str, new_path: str, new: str) -> list[str]:
-    """Return a unified diff as a list of lines without line endings."""
-    return [
-        *format_diff_header(old_path, new_path),
-        *_format_hunks(_split_keeping_newlines(old), _split_keeping_newlines(new)),
-    ]
-
-
-def _split_keeping_newlines(text: str) -> list[str]:
-    """Split on line feeds only and keep them, so that a changed final newline shows in the diff."""
-    *lines, rest = text.split("\n")
-    return [f"{line}\n" for line in lines] + ([rest] if rest else [])
-
-
-def _format_hunks(old: list[str], new: list[str]) -> Iterator[str]:
-    if old == new:
-        return
-    head = _common_prefix_length(old, new)
-    tail = _common_prefix_length(old[head:][::-1], new[head:][::-1])
-    if max(len(old), len(new)) - head - tail > _MAX_COMPARED_LINES:
-        yield f"@@ -{_format_hunk_range(head, len(old) - tail)} +{_format_hunk_range(head, len(new) - tail)} @@"
-        yield from _prefix_diff_lines("-", old[head : len(old) - tail])
-        yield from _prefix_diff_lines("+", new[head : len(new) - tail])
-        return
-    start, skipped = max(0, head - _CONTEXT), max(0, tail - _CONTEXT)
-    old, new = old[start : len(old) - skipped], new[start : len(new) - skipped]
-    for group in SequenceMatcher(None, old, new).get_grouped_opcodes(_CONTEXT):
-        first, last = group[0], group[-1]
-        yield (
-            f"@@ -{_format_hunk_range(start + first[1], start + last[2])} "
-            f"+{_format_hunk_range(start + first[3], start + last[4])} @@"
-        )
-        for tag, old_from, old_to, new_from, new_to in group:
-            yield from _prefix_diff_lines(" " if tag == "equal" else "-", old[old_from:old_to])
-            if tag != "equal":
-                yield from _prefix_diff_lines("+", new[new_from:new_to])
-
-
-def _common_prefix_length(old: Sequence[str], new: Sequence[str]) -> int:
-    differing = (index for index, (left, right) in enumerate(zip(old, new, strict=False)) if left != right)
-    return next(differing, min(len(old), len(new)))
-
-
-def _format_hunk_range(start: int, stop: int) -> str:
-    return str(stop) if stop - start == 1 else f"{start + (stop > start)},{stop - start}"
-
-
-def _prefix_diff_lines(prefix: str, lines: Sequence[str]) -> Iterator[str]:
-    for line in lines:
-        yield prefix + line.removesuffix("\n")
-        if not line.endswith("\n"):
-            yield "\\ No newline at end of file"

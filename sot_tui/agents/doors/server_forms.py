@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shlex
 
-from sot_tui.agents.doors import file_edits, request_form
+from sot_tui.agents.doors import diffs, request_form
 from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, DENY
 from sot_tui.agents.doors.request_form import (
     NO,
@@ -189,15 +189,15 @@ def _format_change_as_diff(change: object) -> Iterator[str]:
     replaces = get_nested_value(change, "replaces")
     kind, target = get_nested_value(change, "kind", "type"), get_created_or_overwritten_path(change)
     if kind == "add":
-        yield from file_edits.build_unified_diff(
-            file_edits.NO_FILE if replaces is None else path, string_or_empty(replaces), path, text
+        yield from diffs.build_unified_diff(
+            diffs.NO_FILE if replaces is None else path, string_or_empty(replaces), path, text
         )
     elif kind == "delete":
-        yield from file_edits.build_unified_diff(path, text, file_edits.NO_FILE, "")
+        yield from diffs.build_unified_diff(path, text, diffs.NO_FILE, "")
     else:
         if replaces is not None:
-            yield from file_edits.build_unified_diff(target, string_or_empty(replaces), file_edits.NO_FILE, "")
-        yield from file_edits.format_diff_header(path, target or path)
+            yield from diffs.build_unified_diff(target, string_or_empty(replaces), diffs.NO_FILE, "")
+        yield from diffs.format_diff_header(path, target or path)
         hunks = (text.removesuffix(f"\n\nMoved to: {target}") if target else text).removesuffix("\n")
         yield from hunks.split("\n") if hunks else ()
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.agents.doors.file_edits import NO_FILE, build_unified_diff
+from sot_tui.agents.doors.diffs import NO_FILE, build_unified_diff
 from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.requests.edits import shorten_edit, shorten_summary
 from tests.answers.screens.test_safe_answers import door

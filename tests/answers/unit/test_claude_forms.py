@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.agents.doors import file_edits, hook_forms, request_form
+from sot_tui.agents.doors import diffs, file_edits, hook_forms, request_form
 from sot_tui.agents.doors.request_form import PermissionDialogContext
 from sot_tui.base.disk import Disk
 
@@ -125,7 +125,7 @@ def test_diff_is_one_that_git_applies(tmp_path, changed, end):
     old = "".join(f"line {number}\n" for number in range(6000))
     new = "\n".join("other\nlines" if number in changed else f"line {number}" for number in range(6000)) + end
     (tmp_path / "file").write_text(old)
-    patch = "\n".join(file_edits.build_unified_diff("a/file", old, "b/file", new)) + "\n"
+    patch = "\n".join(diffs.build_unified_diff("a/file", old, "b/file", new)) + "\n"
     subprocess.run(["git", "apply", "--unidiff-zero"], cwd=tmp_path, input=patch, text=True, check=True)
     assert (tmp_path / "file").read_text() == new
 
