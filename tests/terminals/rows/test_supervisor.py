@@ -372,7 +372,7 @@ async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_ag
         row = await made(rows, project)
         start = rows.capsules._starting
 
-        async def fails_once(_work: object) -> None:
+        async def fails_once(*_work: object) -> None:
             rows.capsules._starting = start
             raise RuntimeError("can't start new thread")
 
