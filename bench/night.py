@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from bench.claude import private_machine
 from bench.shared.measure import Figure, read_cpu_time_ns, read_memory_mb
 from sot_tui.engine.planned.resting import GRACE_SECS
+from sot_tui.engine.system import free_memory
 from tests.system.live.fake_api import FakeModelApi
 from tests.unattended.night import Night
 
@@ -68,11 +69,11 @@ def _run_tasks(night: Any) -> float:
 
 
 def _finish_tasks(night: Any, numbers: range) -> float:
-    """Return the memory of all our processes and agents, once these tasks have passed and nothing more is stopped."""
+    """Return the memory of all our processes and agents, once these tasks have passed and the heap is trimmed."""
     night.plan_list("".join(f"- touch f{n}\n" for n in numbers))
     while [*night.states().values()].count("passed") < numbers.stop:
         time.sleep(5)
-    time.sleep(2 * GRACE_SECS)
+    time.sleep(GRACE_SECS + free_memory.INTERVAL_SECS)
     return read_memory_mb(night.machine.pids())
 
 

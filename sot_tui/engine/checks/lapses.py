@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 FILES_SECS = 60.0
 """How often git looks for files that were edited outside a turn."""
+MAX_LOOKS = 20
+"""The most such looks in that time. With more results, each is looked at less often."""
 MAX_RERUNS = 2
 """How often such edits are checked. A server may write to a log in the worktree all night."""
 
@@ -30,10 +32,11 @@ class LapseDetector:
     def examine(self, records: Sequence[CheckRecord], stirred: Collection[str], now: float) -> list[CheckRecord]:
         """Return each record itself, or its successor if it has lapsed. Files may have changed in `stirred` folders."""
         earlier, self._looks, results = self._looks, {}, []
+        interval = FILES_SECS * max(1.0, len(records) / MAX_LOOKS)
         for record in records:
             signs = (record.check.at, [fingerprint_file(path) for path in record.details.inputs.watched])
             known, at = earlier.get(record.agent, (None, now))
-            is_due = signs != known or now - at >= FILES_SECS or record.folder in stirred
+            is_due = signs != known or now - at >= interval or record.folder in stirred
             self._looks[record.agent] = (signs, now if is_due else at)
             results.append(_compare_inputs(record) if is_due else record)
         return results
