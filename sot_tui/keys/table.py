@@ -72,7 +72,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.AGENTS,
         "allow_all",
-        ("Y",),
+        ("ctrl+y",),
         "allow all",
         "Allow this command once for every task that asks for it. Asks first.",
         writes=True,
@@ -619,7 +619,7 @@ _ACTIONS = (
     UserAction(KeyContext.PLAN, "run", ("r",), "run", "Run side by side, in order or by phase."),
     UserAction(KeyContext.PLAN, "details", ("d",), "details", "Make nested items details, or followers."),
     UserAction(KeyContext.PLAN, "mode", ("m",), "mode", "Change the permission mode."),
-    UserAction(KeyContext.PLAN, "time_limit", ("w",), "time limit", "Change how long each task may work."),
+    UserAction(KeyContext.PLAN, "time_limit", ("w",), "working time", "Change how long each task may work."),
     UserAction(KeyContext.PLAN, "back", ("escape", "n"), "", "Go back."),
     UserAction(KeyContext.PLAN, "down", ("down", "j"), "", "One line down."),
     UserAction(KeyContext.PLAN, "up", ("up", "k"), "", "One line up."),
