@@ -34,7 +34,7 @@ _MODULES = {module.name for module in pkgutil.iter_modules([str(Path(__file__).p
 _PARTS = list(dict.fromkeys([*table.HEADLINES.values(), *sorted(_MODULES)]))
 _RESULTS_PAGE = Path(__file__).parent.parent / "docs" / "internals" / "benchmarks.md"
 _QUICK_ROUNDS = 3
-_TIMEOUT_SECS = 240
+_TIMEOUT_SECS = 900
 """The time limit for measuring one figure, and separately for its set-up."""
 
 

@@ -105,6 +105,13 @@ def test_tasks_and_their_order_are_proposed_from_the_shape(text, expected):
     assert outline(text) == expected
 
 
+def test_sentence_that_ends_in_done_is_no_remark():
+    lines = ListReading(
+        TaskList("- Run: make, then say: Done.\n- Tax: done.\n- T3: Cart: done\n"), lambda *_: None
+    ).list_lines()
+    assert [line.left_out for line in lines] == ["", "done", "done"]
+
+
 def test_details_and_code_stay_with_their_task():
     text = "- fix it\nlike this:\n  - ✅ it works\n\n  ```\n  - old\n    # new\n  ```\n- --force $(id) [b]"
     assert [task.text for task in read(text).tasks] == [

@@ -19,8 +19,9 @@ _END = r"\s*(?:$|[-–—:(/&,]|and\b|\d)"
 
 
 def _match_remark(words: str) -> str:
-    """Match `(words …)` anywhere, `words:` at the start, and `- words` at the end."""
-    return rf"[(\[](?:{words})(?:[)\],:;!]| [-–—\d])|^\W*(?:{words})\W?(?::| [-–—] )|(?: [-–—]|:) \W*(?:{words})\W*$"
+    """Match `(words …)` anywhere, `words:` at the start, and `- words` at the end, unless it ends a longer sentence."""
+    at_end = rf"(?: [-–—]|^[^:]*:) \W*(?:{words})\W*$|: \W*(?:{words})[^\w.]*$"
+    return rf"[(\[](?:{words})(?:[)\],:;!]| [-–—\d])|^\W*(?:{words})\W?(?::| [-–—] )|{at_end}"
 
 
 REMARKS = {
