@@ -39,7 +39,7 @@ PIP = "python3 -m venv .venv && .venv/bin/pip install -q"
         ({**PACKAGE, "pnpm-lock.yaml": ""}, "pnpm install --frozen-lockfile", "pnpm test"),
         ({**PACKAGE, "yarn.lock": ""}, "yarn install --frozen-lockfile", "yarn test"),
         ({"package.json": "[not json"}, "npm install --no-package-lock", ""),
-        ({"Cargo.toml": "", "crate/Cargo.toml": ""}, "cargo fetch", "cargo test --workspace"),
+        ({"Cargo.toml": "[workspace]", "crate/Cargo.toml": ""}, "cargo fetch", "cargo test --workspace"),
         ({"go.mod": "", "my web/package-lock.json": ""}, "go mod download && (cd 'my web' && npm ci)", "go test ./..."),
         ({"Makefile": "install:\ndeps:\ntest: deps\n"}, "make deps", "make test"),
     ],

@@ -9,7 +9,8 @@ import shlex
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, project, worktrees
-from sot_tui.work.working_copy import approval, databases, disposable, setup_command, toolchains
+from sot_tui.work.working_copy import approval, databases, disposable, setup_command
+from sot_tui.work.working_copy.proposal import propose_commands
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 
 _LOCAL_SETTINGS = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.npmrc|\.dev\.vars|local_settings\.py)$")
@@ -40,12 +41,15 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
     current = proposed = ProjectRecipe(shlex.join(settings.copy), settings.setup, settings.check, settings.teardown)
     notes: list[str] = []
     if not (only_if_due and settings.was_asked):
-        guesses = {"copy": _propose_files(top), **toolchains.propose_commands(top)._asdict()}
+        proposal = propose_commands(top)
+        guesses = {"copy": _propose_files(top), "setup": proposal.setup, "check": proposal.check}
         proposed = current._replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
         patterns = (
             ignored_files.list_copy_patterns(top) if proposed.copy == current.copy else shlex.split(proposed.copy)
         )
         notes.append(databases.describe_shared_database(top, ignored_files.list_files_to_copy(top, patterns)))
+        if (proposed.setup, proposed.check) != (current.setup, current.check) or not proposed.check:
+            notes += proposal.notes
     return ProjectQuestion(
         top,
         current,

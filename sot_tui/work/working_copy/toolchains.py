@@ -1,4 +1,4 @@
-"""Proposes a project's set-up and check commands from its tracked files. To support a tool, add it to `TOOLCHAINS`."""
+"""Knows each package manager's commands and lock files. To support a tool, add it to `TOOLCHAINS`."""
 
 from __future__ import annotations
 
@@ -8,15 +8,12 @@ import shlex
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text_encoding import decode_text
-from sot_tui.work import git
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from typing import Any
 
 _MAX_MANIFEST_BYTES = 1 << 20
-_MAX_PARTS = 4
-_NOT_PARTS = frozenset({"doc", "docs", "example", "examples", "test", "tests", "vendor", "third_party"})
 _TEST_GROUPS = ("dev", "test", "tests", "testing")
 _REQUIREMENTS = re.compile(r"(?:(?:dev|test)[-_])?requirements(?:[-_./](?:dev|tests?))?\.txt")
 _PYTHON_TEST = re.compile(r"(?:^|/)(?:test_[^/]*|[^/]*_test|tests)\.py$")
@@ -29,6 +26,10 @@ class ProjectFolder(NamedTuple):
     files: frozenset[str]
     """The tracked files, relative to `path`."""
 
+    def enter(self, part: str) -> ProjectFolder:
+        files = frozenset(name.removeprefix(f"{part}/") for name in self.files if name.startswith(f"{part}/"))
+        return ProjectFolder(f"{self.path}/{part}", files) if part else self
+
     def read(self, name: str) -> str:
         """Return a tracked file's text. One that cannot be read proposes nothing."""
         try:
@@ -40,12 +41,14 @@ class ProjectFolder(NamedTuple):
         return ""
 
     def read_table(self, name: str, *keys: str) -> dict[str, Any]:
-        """Return a table of a JSON or TOML manifest; an empty one if it is missing or malformed."""
+        """Return a table of a JSON, TOML or YAML file; an empty one if it is missing or malformed."""
         import json  # noqa: PLC0415  (slow to import)
         import tomllib  # noqa: PLC0415  (slow to import)
 
         try:
-            table = json.loads(self.read(name)) if name.endswith(".json") else tomllib.loads(self.read(name))
+            table = {".json": json.loads, ".toml": tomllib.loads}.get(os.path.splitext(name)[1], _parse_yaml)(
+                self.read(name)
+            )
             for key in keys:
                 table = table[key]
         except (ValueError, LookupError, TypeError, RecursionError):
@@ -61,9 +64,45 @@ class ProjectFolder(NamedTuple):
         return self.list_test_groups("project", "optional-dependencies")
 
 
+def _parse_yaml(text: str) -> Any:
+    """Every value stays a string, so the key `on` does not become True and no tag builds an object."""
+    import yaml  # noqa: PLC0415  (slow to import)
+
+    try:
+        return yaml.load(text, yaml.BaseLoader)  # noqa: S506
+    except yaml.YAMLError as error:
+        raise ValueError from error
+
+
+class Language(NamedTuple):
+    suffixes: str
+    test_words: str = ""
+    """Matches in a command or script that runs its tests."""
+
+
+LANGUAGES = {
+    "Python": Language("py", r"pytest|unittest|tox|nox|py"),
+    "JavaScript": Language("ts tsx jsx vue svelte", "npm|pnpm|yarn|bun|node|jest|vitest|mocha|ava"),
+    "Rust": Language("rs", "cargo"),
+    "Go": Language("Go", r"go\)? test|gotestsum"),
+    "Java": Language("java kt scala", "mvnw?|gradlew?"),
+    "C": Language("c cc cpp"),
+    "C#": Language("cs"),
+    "Dart": Language("dart"),
+    "Elixir": Language("ex"),
+    "PHP": Language("php"),
+    "Ruby": Language("rb"),
+    "Swift": Language("swift"),
+}
+
+
 class ProposedCommands(NamedTuple):
     setup: str = ""
     check: str = ""
+    covers_members: bool = False
+    """They also serve the manifests of its language in the folders below."""
+    install: str = ""
+    """Adds packages to its Python environment."""
 
 
 class Toolchain(NamedTuple):
@@ -99,18 +138,21 @@ def _choose_python_tests(folder: ProjectFolder) -> str:
 def _propose_uv(folder: ProjectFolder) -> ProposedCommands:
     options = [f"--extra {name}" for name in folder.test_extras]
     options += [f"--group {name}" for name in folder.list_test_groups("dependency-groups") if name != "dev"]
-    options += ["--all-packages"] * bool(folder.read_table("pyproject.toml", "tool", "uv", "workspace"))
+    is_workspace = bool(folder.read_table("pyproject.toml", "tool", "uv", "workspace"))
+    options += ["--all-packages"] * is_workspace
     options += ["--locked"] * ("uv.lock" in folder.files)
     tests = _choose_python_tests(folder)
     runner = "uv run --with pytest" if "pytest" in tests and '"pytest"' not in folder.read("uv.lock") else "uv run"
-    return ProposedCommands(" ".join(("uv sync", *options)), tests and f"{runner} python {tests}")
+    return ProposedCommands(
+        " ".join(("uv sync", *options)), tests and f"{runner} python {tests}", is_workspace, "uv pip install"
+    )
 
 
 def _propose_poetry(folder: ProjectFolder) -> ProposedCommands:
     extras, tests = "".join(f" -E {name}" for name in folder.test_extras), _choose_python_tests(folder)
     # An environment in Poetry's own folder would outlive the worktree.
     setup = f"POETRY_VIRTUALENVS_IN_PROJECT=1 poetry install{extras}"
-    return ProposedCommands(setup, tests and f"poetry run python {tests}")
+    return ProposedCommands(setup, tests and f"poetry run python {tests}", install="poetry run pip install")
 
 
 def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
@@ -129,8 +171,9 @@ def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
     wanted += _list_requirements(folder.read_table("pyproject.toml", "dependency-groups"))
     wanted += ["pytest"] * ("pytest" in tests and "pytest" not in wanted)
     venv = "venv" if os.path.isdir(f"{folder.path}/venv") else ".venv"
-    install = f" && {venv}/bin/pip install -q {shlex.join(wanted)}" if wanted else ""
-    return ProposedCommands(f"python3 -m venv {venv}{install}", tests and f"{venv}/bin/python {tests}")
+    install = f"{venv}/bin/pip install -q"
+    setup = f"python3 -m venv {venv}" + f" && {install} {shlex.join(wanted)}" * bool(wanted)
+    return ProposedCommands(setup, tests and f"{venv}/bin/python {tests}", install=install)
 
 
 def _list_requirements(table: dict[str, Any], groups: tuple[str, ...] = _TEST_GROUPS) -> list[str]:
@@ -143,57 +186,70 @@ def _propose_node(folder: ProjectFolder, install: str, test: str, test_workspace
         script = folder.read_table(manifest, "scripts").get("test")
         return isinstance(script, str) and "no test specified" not in script
 
-    if has_tests("package.json"):
-        return ProposedCommands(install, test)
     is_workspace = "workspaces" in folder.read_table("package.json") or "pnpm-workspace.yaml" in folder.files
-    members = (name for name in folder.files if name.endswith("/package.json"))
-    return ProposedCommands(install, test_workspaces if is_workspace and any(map(has_tests, members)) else "")
+    members = (name for name in folder.files if is_workspace and name.endswith("/package.json"))
+    check = test if has_tests("package.json") else test_workspaces * any(map(has_tests, members))
+    return ProposedCommands(install, check, is_workspace)
 
 
 def _node(install: str, test: str, test_workspaces: str) -> Callable[[ProjectFolder], ProposedCommands]:
     return lambda folder: _propose_node(folder, install, test, test_workspaces)
 
 
-def _propose_make(folder: ProjectFolder) -> ProposedCommands:
-    text = folder.read("GNUmakefile") or folder.read("Makefile") or folder.read("makefile")
-    targets = " ".join(re.findall(r"(?m)^([\w -]+):(?!=)", text)).split()
-    # Never `make install`, which usually writes outside the project.
-    setup = next((f"make {name}" for name in ("setup", "deps", "bootstrap") if name in targets), "")
-    return ProposedCommands(setup, next((f"make {name}" for name in ("test", "check") if name in targets), ""))
+def _propose_bun(folder: ProjectFolder) -> ProposedCommands:
+    commands = _propose_node(folder, "bun install --frozen-lockfile", "bun run test", "bun run --filter '*' test")
+    has_tests = any(re.search(r"[._](?:test|spec)\.[jt]sx?$", name) for name in folder.files)
+    return commands._replace(check=commands.check or "bun test" * has_tests)
+
+
+def _propose_cargo(folder: ProjectFolder) -> ProposedCommands:
+    setup = "cargo fetch" + " --locked" * ("Cargo.lock" in folder.files)
+    return ProposedCommands(setup, "cargo test --workspace", "workspace" in folder.read_table("Cargo.toml"))
+
+
+def _java(program: str, arguments: str) -> Callable[[ProjectFolder], ProposedCommands]:
+    def propose(folder: ProjectFolder) -> ProposedCommands:
+        launcher = f"./{program}w" if f"{program}w" in folder.files else program
+        return ProposedCommands("", f"{launcher} {arguments}", covers_members=True)
+
+    return propose
 
 
 _NPM_TESTS = ("npm test", "npm test --workspaces --if-present")
 _NPM_LOCKS = ("package-lock.json", "npm-shrinkwrap.json")
+_GRADLE_FILES = ("settings.gradle", "settings.gradle.kts", "build.gradle", "build.gradle.kts")
 TOOLCHAINS = (
-    Toolchain("python", ("uv.lock",), _propose_uv, ("uv.lock",), "uv lock"),
+    Toolchain("Python", ("uv.lock",), _propose_uv, ("uv.lock",), "uv lock"),
     Toolchain(
-        "python", ("poetry.lock",), _propose_poetry,
+        "Python", ("poetry.lock",), _propose_poetry,
         ("poetry.lock",), "poetry lock $(poetry lock --help | grep -o -m1 -e --no-update)",  # Poetry 1 needs it
     ),
-    Toolchain("python", ("pyproject.toml", "setup.py", "requirements.txt", "requirements-dev.txt"), _propose_pip),
+    Toolchain("Python", ("pyproject.toml", "setup.py", "requirements.txt", "requirements-dev.txt"), _propose_pip),
+    Toolchain("JavaScript", ("bun.lock", "bun.lockb"), _propose_bun),
     Toolchain(
-        "node", ("pnpm-lock.yaml",), _node("pnpm install --frozen-lockfile", "pnpm test", "pnpm -r test"),
+        "JavaScript", ("pnpm-lock.yaml",), _node("pnpm install --frozen-lockfile", "pnpm test", "pnpm -r test"),
         ("pnpm-lock.yaml",), "pnpm install --lockfile-only --no-frozen-lockfile --ignore-scripts",
     ),
     Toolchain(
-        "node", (".yarnrc.yml",), _node("yarn install --immutable", "yarn test", "yarn workspaces foreach -A run test"),
+        "JavaScript", (".yarnrc.yml",),
+        _node("yarn install --immutable", "yarn test", "yarn workspaces foreach -A run test"),
         ("yarn.lock",), "yarn install --no-immutable --mode update-lockfile",
     ),
     Toolchain(
-        "node", ("yarn.lock",), _node("yarn install --frozen-lockfile", "yarn test", "yarn workspaces run test"),
+        "JavaScript", ("yarn.lock",), _node("yarn install --frozen-lockfile", "yarn test", "yarn workspaces run test"),
         ("yarn.lock",), "yarn install --ignore-scripts",
     ),
     Toolchain(
-        "node", _NPM_LOCKS, _node("npm ci", *_NPM_TESTS), _NPM_LOCKS, "npm install --package-lock-only --ignore-scripts"
+        "JavaScript", _NPM_LOCKS, _node("npm ci", *_NPM_TESTS),
+        _NPM_LOCKS, "npm install --package-lock-only --ignore-scripts"
     ),
-    Toolchain("node", ("package.json",), _node("npm install --no-package-lock", *_NPM_TESTS)),
+    Toolchain("JavaScript", ("package.json",), _node("npm install --no-package-lock", *_NPM_TESTS)),
+    Toolchain("Rust", ("Cargo.toml",), _propose_cargo, ("Cargo.lock",), "cargo update --workspace"),
     Toolchain(
-        "rust", ("Cargo.toml",), lambda _: ProposedCommands("cargo fetch", "cargo test --workspace"),
-        ("Cargo.lock",), "cargo update --workspace",
+        "Go", ("go.mod",), lambda _: ProposedCommands("go mod download", "go test ./..."), ("go.sum",), "go mod tidy"
     ),
-    Toolchain(
-        "go", ("go.mod",), lambda _: ProposedCommands("go mod download", "go test ./..."), ("go.sum",), "go mod tidy"
-    ),
+    Toolchain("Java", ("pom.xml",), _java("mvn", "-B verify")),
+    Toolchain("Java", _GRADLE_FILES, _java("gradle", "--no-daemon check")),
 )  # fmt: skip
 
 
@@ -205,35 +261,3 @@ def find_lock_command(path: str, siblings: Collection[str]) -> str:
     """Return the command that regenerates a lock file, given the names of the files beside it, or ""."""
     tools = (tool for tool in TOOLCHAINS if os.path.basename(path) in tool.lock_files)
     return next((tool.relock for tool in tools if any(name in siblings for name in tool.markers)), "")
-
-
-def propose_commands(top: str) -> ProposedCommands:
-    """Propose commands for a checkout. A language that its top folder lacks is looked for one folder down.
-
-    Nothing of the project's is run. Raises RefusedError if git fails.
-    """
-    root = ProjectFolder(top, frozenset(git.read_nul_separated_output(top, "ls-files", "-z")))
-    parts = sorted({name.partition("/")[0] for name in root.files if "/" in name and name[0].isalnum()} - _NOT_PARTS)
-    found: dict[tuple[str, str], Toolchain] = {}
-    for part in ("", *parts):
-        for tool in TOOLCHAINS:
-            if ("", tool.language) not in found and any(
-                os.path.join(part, name) in root.files for name in tool.markers
-            ):
-                found.setdefault((part, tool.language), tool)
-    proposals = [_propose_for_part(root, part, tool) for (part, _), tool in found.items()]
-    if len(proposals) > _MAX_PARTS:  # a collection of projects, for which any guess would be wrong
-        proposals = []
-    make = _propose_make(root)
-    return ProposedCommands(
-        " && ".join(item.setup for item in proposals) or make.setup,
-        make.check or " && ".join(item.check for item in proposals if item.check),
-    )
-
-
-def _propose_for_part(root: ProjectFolder, part: str, tool: Toolchain) -> ProposedCommands:
-    if not part:
-        return tool.propose(root)
-    files = frozenset(name.removeprefix(f"{part}/") for name in root.files if name.startswith(f"{part}/"))
-    commands = tool.propose(ProjectFolder(f"{root.path}/{part}", files))
-    return ProposedCommands(*(command and f"(cd {shlex.quote(part)} && {command})" for command in commands))
