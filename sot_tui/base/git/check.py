@@ -73,6 +73,8 @@ class PassEvidence(NamedTuple):
     first_failure: str = ""
     """What failed at the first run, if it passed only at the second."""
     warning: str = ""
+    skipped: int = 0
+    """How many tests the check's output says were skipped."""
     base_tests: BaseTestResult | None = None
     """None unless the work changed tests, and the base's tests could tell what that hides."""
     search: UntestedSearch | None = None
@@ -173,3 +175,7 @@ class WorkCheck(NamedTuple):
     @property
     def is_final(self) -> bool:
         return self.state not in {CheckState.AFTER_TURN, CheckState.CHECKING} and not self.will_retry
+
+
+def describe_skipped_tests(count: int) -> str:
+    return f"{count:,} test{'s' * (count > 1)} skipped" if count else ""

@@ -31,13 +31,14 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
 
 MAX_RUNNING = 2
+WORKER_MODULE = "sot_tui.engine.checks.worker"
 _MERGE_POLL_SECS = 0.5
 
 
 class CheckJobs:
     def __init__(self, core: EngineCore) -> None:
         self._core, self._store = core, core.get(CheckStore)
-        self._workers = WorkerLauncher(core, "sot_tui.engine.checks.worker")
+        self._workers = WorkerLauncher(core, WORKER_MODULE)
         self._runner, self._room = JobRunner(), asyncio.Semaphore(MAX_RUNNING)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._search: tuple[str, asyncio.Task[None]] | None = None
@@ -80,14 +81,11 @@ class CheckJobs:
         self._search = agent and (agent.id, asyncio.create_task(self._search_once(agent)))
 
     async def _search_once(self, agent: AgentView) -> None:
-        async def ignore_progress(_: object) -> None:
-            pass
-
         records, details = self._store.records, self._store.records[agent.id].details
         task = {"search": True, "earlier": details, "time_limit": self._core.settings.config.get_seconds("check_secs")}
         try:
             environ = await self._read_environment(agent)
-            result = await self._workers.run(CheckDetails, environ, task, progress=ignore_progress)
+            result = await self._workers.run(CheckDetails, environ, task, progress=lambda _: asyncio.sleep(0))
         except SotError as error:
             result = details.stop_search(error.message)
         if (record := records.get(agent.id)) and record.is_search_due and record.details == details:

@@ -15,6 +15,7 @@ from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.checks import tries
+from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.jobs import CheckJobs
 from sot_tui.engine.checks.lapses import LapseDetector
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
@@ -133,6 +134,7 @@ class CheckService:
                     await store.changed.wait()
         finally:
             listener.cancel()
+            await core.get(BaseTrials).close()
             await self._jobs.close()
 
     async def _listen_to_turns(self) -> None:

@@ -63,6 +63,9 @@ class ApplyPushSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply
 class ProjectQuestionResult(ResultWithErrorField):
     question: ProjectQuestion | None = None
     fault: str = ""
+    is_on_trial: bool = False
+    """Its first check is being tried on the base. `trial` then gets the result."""
+    trial: CommandOutcome | None = None
 
 
 @frozen

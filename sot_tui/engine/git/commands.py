@@ -7,6 +7,7 @@ from functools import partial
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import (
     AnswerProjectQuestion,
@@ -99,9 +100,11 @@ async def _read_project_question(context: CommandContext, command: ReadProjectQu
         question.read_question, expand_home(command.folder, context.environ), only_if_due=command.only_if_due
     )
     try:
-        return ProjectQuestionResult(await context.in_thread(read))
+        asked = await context.in_thread(read)
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))
+    trial = context.get(BaseTrials).results.get(asked.folder, ())
+    return ProjectQuestionResult(asked, is_on_trial=trial is None, trial=CommandOutcome(*trial) if trial else None)
 
 
 @command_handler(AnswerProjectQuestion, log=EventTopic.MERGE, rescan=False)
@@ -109,6 +112,7 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
     if not os.path.isabs(command.folder):
         return command.build_refusal("a project's folder must be an absolute path")
     try:
+        before = await context.in_thread(question.read_question, command.folder, only_if_due=True)
         warnings = await context.in_thread(
             question.save_answer,
             command.folder,
@@ -119,5 +123,8 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))
     context.get(CheckService).note_project_change()
+    if command.answer and command.answer.check.strip() and command.answer != before.current:
+        context.get(BaseTrials).start(before.folder, context.origin.pid)
+        warnings.append("trying the check on the base")
     done = f"{'Saved' if command.answer else 'Did not change'} the settings of {os.path.basename(command.folder)}"
     return CommandOutcome(good=True, sentence="; ".join((done, *warnings[:1])))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.check import CheckState, UntestedSearch, WorkCheck
+from sot_tui.base.git.check import CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
 
 _WORDS = {
     CheckState.CHECKING: "checking",
@@ -69,7 +69,13 @@ def _describe_changed_tests(check: WorkCheck) -> tuple[str, str]:
 
 def explain_check(check: WorkCheck) -> str:
     """Return what the user should look at: the failure, or what a pass does not cover."""
-    parts = (_explain_hold(check) or check.summary, *(text for _, text in _list_notes(check)), check.evidence.warning)
+    skipped = describe_skipped_tests(check.evidence.skipped)
+    parts = (
+        _explain_hold(check) or check.summary,
+        *(text for _, text in _list_notes(check)),
+        skipped,
+        check.evidence.warning,
+    )
     return ". ".join(filter(None, parts))
 
 
@@ -109,6 +115,7 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "base_tests": base and {"failure": base.failure or None, "failed": list(base.names), "count": base.total},
         "untested": _search_as_json(check.evidence.search),
         "first_failure": check.evidence.first_failure or None,
+        "skipped": check.evidence.skipped,
         "warning": check.evidence.warning or None,
         "conflicts": None if check.conflicts is None else list(check.conflicts),
         "attempt": check.attempt,

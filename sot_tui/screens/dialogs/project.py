@@ -5,6 +5,7 @@ Accepting approves the commands, so it is possible only while every one of them 
 
 from __future__ import annotations
 
+import asyncio
 import os
 from typing import TYPE_CHECKING, Any
 
@@ -36,6 +37,7 @@ _FIELDS = {
     "teardown": ("Teardown", "Optional; runs before removal"),
 }
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
+_TRIAL_POLL_SECS = 2.0
 _WHEN = (
     RadioOption("merge", "before a merge"),
     RadioOption("turn", "also after each turn"),
@@ -148,9 +150,20 @@ class ProjectDialog(YesNoDialog[bool]):
         elif self.is_active:
             self.dismiss(result=True)
             self.window_state.show_command_result(outcome)
+            if answer and answer.check.strip() and answer != self._question.current:
+                self.app.run_worker(_report_trial(self.window_state, self._question.folder), exit_on_error=False)
 
     def _show_error(self, text: str) -> None:
         self.set_widget_text("project-note", show.make_sanitized_content(text, "b $error"))
+
+
+async def _report_trial(machine: WindowState, folder: str) -> None:
+    """Show how the new check does on the base, once that is known."""
+    read = ReadProjectQuestion(folder, only_if_due=True)
+    while (result := await machine.client.run_command(read)).is_on_trial:  # noqa: ASYNC110  (it is in the engine)
+        await asyncio.sleep(_TRIAL_POLL_SECS)
+    if result.trial:
+        machine.show_command_result(result.trial)
 
 
 async def ask_if_due(
@@ -175,4 +188,5 @@ async def open_project_dialog(screen: BaseScreen[Any], machine: WindowState, fol
     if result.question is None:
         machine.show_error(result.fault)
         return False
-    return await screen.push_screen_and_await_result(ProjectDialog(machine, result.question))
+    notes = (result.trial.sentence, *result.question.notes) if result.trial else result.question.notes
+    return await screen.push_screen_and_await_result(ProjectDialog(machine, result.question._replace(notes=notes)))

@@ -13,6 +13,10 @@ if TYPE_CHECKING:
 SUMMARY_CHARS = 300
 _FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
 _WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error) "
+_SKIPPED = re.compile(
+    r"(?:^\s*|[,;|:=] +)(\d{1,9}) (?:(?:tests? )?skip(?:ped)?|pending|ignored(?=;))(?=$|[,;]| in | \()"
+    r"|(?:skipped=|Skipped: |^\W+skip(?:ped)? +)(\d{1,9})|^\s*--- SKIP"
+)
 _FAILED_TEST = re.compile(
     r"(?:FAILED|ERROR) (\S+\.py.*?)(?: - .*)?$"  # pytest
     r"|(?:FAIL|ERROR): (\w+ \(.*\))|--- FAIL: (\S+)|test (\S+) \.\.\. FAILED"  # unittest, Go, Cargo
@@ -20,6 +24,13 @@ _FAILED_TEST = re.compile(
     r"|(?:✖|\(fail\)) (.+) [(\[][\d.]+ms.$"  # Node, Bun
     r"|\[ERROR\] (\S+).*Time elapsed.*<<< \w+!$|(.+ > .+) FAILED$"  # Maven, Gradle
 )
+
+
+def count_skipped_tests(output: Sequence[str]) -> int:
+    """Add up the totals that the runners print. Go prints none, and names its skipped tests only with `-v`."""
+    lines = (line for line in output if not re.search(r"Test (?:Files|Suites)|Time elapsed", line))
+    matches = filter(None, (_SKIPPED.search(line[:SUMMARY_CHARS]) for line in lines))
+    return sum(int("".join(match.groups("")) or 1) for match in matches)
 
 
 def list_failed_tests(output: Sequence[str]) -> list[str]:

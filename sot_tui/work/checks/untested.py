@@ -95,7 +95,6 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
     """Try the next group of hunks. The context's time limit is the budget of the whole search."""
     common, clock, search = details.inputs.common, context.home.clock, details.evidence.search or UntestedSearch()
     group, *pending = details.pending
-    yielding = context._replace(is_cancelled=lambda: context.is_cancelled() or locking.is_merge_waiting(common))
     try:
         with locking.lock_repository(context, common, gives_way=True):
             plan = plans.plan_merge(context.home, details.inputs.top, context.list_occupants(), clean=False)
@@ -103,7 +102,7 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
                 raise RefusedError(f"the {name} command is not approved")
             began, left = clock.monotonic(), context.time_limit - search.secs
             limit = min(left, max(_LEAST_SECS, _SLOWDOWN * passed_trees.read_duration(plan)))
-            with Workbench(yielding._replace(time_limit=limit)) as bench:
+            with Workbench(locking.give_way_to_merges(context._replace(time_limit=limit), common)) as bench:
                 outcome = bench.run_tests(plan, _undo_hunks(plan.source.path, details, group))
     except MergeStoppedError as stopped:
         is_cancelled = stopped.result.failure is MergeFailureReason.CANCELLED

@@ -11,7 +11,7 @@ from sot_tui.base.git.check import PassEvidence
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project
-from sot_tui.work.checks.output import pick_failure_line
+from sot_tui.work.checks.output import count_skipped_tests, pick_failure_line
 from sot_tui.work.checks.steps import keep_only_tests
 from sot_tui.work.merge import prompts
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError, OutputTail
@@ -87,11 +87,13 @@ class ScratchCommands:
         commit, outcome = self._scratch.read_git_output("rev-parse", "HEAD"), self._run(_CHECK)
         self._refuse_foreign_code()  # the check may have linked packages itself
         if not outcome.failure:
-            return PassEvidence(warning=warning)
+            return PassEvidence("", warning, count_skipped_tests(outcome.lines))
         may_be_flaky = outcome.code not in {0, _COMMAND_NOT_FOUND}
         if not may_be_flaky or self._run_afresh(MergeStage.RERUN, commit, _CHECK):
             raise self._explain_failure(_CHECK, outcome, base)
-        return PassEvidence(pick_failure_line(outcome.lines) or f"It {outcome.failure}", warning)
+        return PassEvidence(
+            pick_failure_line(outcome.lines) or f"It {outcome.failure}", warning, count_skipped_tests(outcome.lines)
+        )
 
     def run_tests(self, swapped: str) -> StepOutcome:
         """Run the set-up and the check's tests, once and quietly. The tree `swapped`, if any, goes in between."""

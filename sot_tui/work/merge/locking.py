@@ -58,6 +58,11 @@ def is_merge_waiting(common: str) -> bool:
         return not Disk().try_lock(waiting.fileno())
 
 
+def give_way_to_merges(context: MergeContext, common: str) -> MergeContext:
+    """Return a context that is also cancelled when a merge waits for the lock."""
+    return context._replace(is_cancelled=lambda: context.is_cancelled() or is_merge_waiting(common))
+
+
 def wait_for_running_fast_forward(context: MergeContext, folder: str) -> None:
     """Wait until no merge is updating the branch that is checked out in `folder`."""
     _wait_until_ready_or_cancelled(context, lambda: not fast_forward.is_fast_forward_in_progress(folder))
