@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 SUMMARY_CHARS = 300
 _FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
-_WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error) "
+_WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error|warn|WARN) "
 _SKIPPED = re.compile(
     r"(?:^\s*|[,;|:=] +)(\d{1,9}) (?:(?:tests? )?skip(?:ped)?|pending|ignored(?=;))(?=$|[,;]| in | \()"
     r"|(?:skipped=|Skipped: |^\W+skip(?:ped)? +)(\d{1,9})|^\s*--- SKIP"
