@@ -52,8 +52,14 @@ def read_ci_steps(root: ProjectFolder) -> list[ProjectStep]:
             is_special = _SPECIAL.search(f"{os.path.basename(source)} {name} {_get_text(job, 'runs-on')}")
             if is_special or "services" in job or "true" in {_get_text(job, key) for key in _MAY_FAIL}:
                 found = [ProjectStep(source, "", f"the job {name} in {os.path.basename(source)}", None)]
-            steps += found
+            steps += (_name_shell(root, step) for step in found)
     return steps
+
+
+def _name_shell(root: ProjectFolder, step: ProjectStep) -> ProjectStep:
+    """CI gives a script without `#!` to bash, but our commands run in sh."""
+    script = root.read(os.path.normpath(os.path.join(step.folder, step.command.partition(" ")[0])))
+    return step._replace(command=f"bash {step.command}") if script and not script.startswith("#!") else step
 
 
 def _get_table(table: object, *keys: str) -> dict[str, Any]:

@@ -75,6 +75,7 @@ def test_parts_when_ci_or_make_tests_only_one_then_the_others_are_added_or_named
         (NPM | {".gitlab-ci.yml": "a:\n  script: [npx tsc]"}, "npm ci", "npm run lint && npx tsc && npm test"),
         (NPM | {".github/workflows/a.yml": "on: [push\n"}, "npm ci", "npm run lint && npm test"),
         (NPM | workflow({"run": "npx tsc", "working-directory": ".."}), "npm ci", "npm run lint && npm test"),
+        (workflow("./build.sh", "npx tsc") | {"build.sh": "touch a{1,2}"}, "bash ./build.sh", "npx tsc"),
         ({"bun.lock": "", "a.test.ts": ""}, "bun install --frozen-lockfile", "bun test"),
         ({"pom.xml": "", "mvnw": "", "core/pom.xml": ""}, "", "./mvnw -B verify"),
         ({"build.gradle.kts": ""}, "", "gradle --no-daemon check"),
