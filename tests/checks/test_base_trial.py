@@ -16,6 +16,7 @@ def test_accepted_proposal_is_tried_on_the_base_and_its_skipped_tests_are_shown(
     window.press("Down", "=")
     window.wait_for_text("Not checked: Ruby in api")
     window.wait_for_text("From Makefile: make test")
+    window.wait_for_text("Yes, accept")
     window.press("C-s")
     window.wait_for_text("The check passes on main, with 69 tests skipped")
 

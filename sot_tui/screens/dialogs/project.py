@@ -38,6 +38,7 @@ _FIELDS = {
 }
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
 _TRIAL_POLL_SECS = 2.0
+_FIXED_ROWS = 11
 _WHEN = (
     RadioOption("merge", "before a merge"),
     RadioOption("turn", "also after each turn"),
@@ -113,6 +114,13 @@ class ProjectDialog(YesNoDialog[bool]):
     def on_mount(self) -> None:
         for field in self._fields:
             field.move_cursor(field.document.end)
+        self.call_after_refresh(self.refresh_on_clock_tick)
+
+    def refresh_on_clock_tick(self) -> None:
+        """Give the notes the rows that the commands and the buttons leave."""
+        for notes in self.query("#project-notes"):
+            fields = self.get_cached_child("project-fields", VerticalScroll)
+            notes.styles.max_height = max(1, self.app.size.height - _FIXED_ROWS - fields.size.height)
 
     def action_up(self) -> None:
         self.set_focus(self._when if self._when.is_attached and self.focused is not self._when else self._fields[-1])
