@@ -13,7 +13,7 @@ _ALIASES = {
     "bs": "backspace", "pgup": "pageup", "pgdn": "pagedown", "pgdown": "pagedown", "spacebar": "space",
     "↑": "up", "↓": "down", "←": "left", "→": "right", " ": "space", "equalssign": "=", "asterisk": "*",
     "questionmark": "?", "at": "@", "slash": "/", "plus": "+", "minus": "-", "fullstop": ".", "comma": ",",
-    "leftsquarebracket": "[", "rightsquarebracket": "]", "exclamationmark": "!", "backslash": "\\",
+    "leftsquarebracket": "[", "rightsquarebracket": "]", "exclamationmark": "!", "backslash": "\\", "percentsign": "%",
 }  # fmt: skip
 _EDITING_KEYS = frozenset({"space", "backspace", "delete", "left", "right", "home", "end"})
 _NAMED_KEYS = _EDITING_KEYS | {"enter", "escape", "tab", "up", "down", "pageup", "pagedown", "insert"}

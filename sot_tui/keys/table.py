@@ -309,7 +309,12 @@ _ACTIONS = (
         writes=True,
     ),
     UserAction(
-        KeyContext.CHANGES, "untested", ("u",), "ask for tests", "Comment on each untested change.", writes=True
+        KeyContext.CHANGES,
+        "untested",
+        ("percent_sign",),
+        "ask for tests",
+        "Comment on each untested change.",
+        writes=True,
     ),
     UserAction(KeyContext.CHANGES, "send", ("ctrl+s",), "send", "Send your comments as one prompt.", writes=True),
     UserAction(
@@ -684,7 +689,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.CHECK,
         "untested",
-        ("u",),
+        ("percent_sign",),
         "find untested",
         "Check it, and look for untested changes.",
         gives_way=True,

@@ -14,7 +14,7 @@ from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
-from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
@@ -84,6 +84,7 @@ ROW = st.builds(
     report=REPORT,
     screen=REPORT,
     running=st.none() | TEXT,
+    last_session=st.none(),
     interrupted=NUMBER,
 )
 USAGE = st.builds(
@@ -128,6 +129,13 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
 
 WHEN = st.builds(StartCondition, TEXT, NUMBER, TEXT, TEXT)
 PROMPT = st.builds(QueuedPrompt, TEXT, TEXT, NUMBER, when=WHEN)
+
+
+def make_check(state, text, at, names):
+    doubts, end = WorkDoubts(lost_tests=names), TurnEnd(at, text)
+    return WorkCheck(state, text, at, changed_tests=names, evidence=PassEvidence(text), turn_end=end, doubts=doubts)
+
+
 FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     home=TEXT,
     user_home=TEXT,
@@ -168,10 +176,11 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
         )
     ),
     planned=mapping(st.builds(PlannedTask, *[TEXT] * 7, when=WHEN, arguments=st.tuples(TEXT))),
-    checks=mapping(st.builds(WorkCheck, st.sampled_from(CheckState), TEXT, NUMBER, changed_tests=st.tuples(TEXT))),
+    checks=mapping(st.builds(make_check, st.sampled_from(CheckState), TEXT, NUMBER, st.tuples(TEXT))),
     reviews=mapping(st.builds(AgentReview, id=TEXT, open_findings=COUNT)),
     merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), NUMBER, TEXT)),
     hand_overs=mapping(TEXT),
+    allowed=st.tuples(TEXT),
     absence=st.builds(Absence, NUMBER, NUMBER),
     lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
 )

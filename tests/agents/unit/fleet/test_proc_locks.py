@@ -175,10 +175,10 @@ def test_look_when_made_then_no_lock_is_taken_and_no_file_is_opened(home: CommHo
     """Holders are looked up in /proc/locks; no lock is taken to find out."""
 
     class Watching(MountedDisk):
-        opened: list[str] = []  # noqa: RUF012  (one test's own)
+        paths_opened: list[str] = []  # noqa: RUF012  (one test's own)
 
         def open(self, path: str, flags: int) -> int:
-            self.opened.append(path)
+            self.paths_opened.append(path)
             return super().open(path, flags)
 
         def lock(self, descriptor: int, operation: int) -> None:
@@ -188,7 +188,7 @@ def test_look_when_made_then_no_lock_is_taken_and_no_file_is_opened(home: CommHo
     assert holder.says() == "held"
     disk = Watching()
     assert len(proc_locks.scan_inbox_locks(home._replace(disk=disk)).held) == 1
-    assert [path for path in disk.opened if not path.startswith("/proc/")] == []
+    assert [path for path in disk.paths_opened if not path.startswith("/proc/")] == []
 
 
 class Told(MountedDisk):

@@ -41,7 +41,7 @@ def test_untested_change_gets_a_test_and_lands(machine, subscribe, open_dashboar
     window.wait_for_text("passed · 1 change untested")
     window.press("f")
     window.wait_for_text("days=30")
-    window.press("u")
+    window.press("%")
     window.wait_for_text("Not sent yet (1)")
     window.press("C-s")
 
