@@ -102,8 +102,10 @@ class JsonFile(NamedTuple):
             self.read(parse)
         except NewerFormatError:
             raise
+        except FileNotFoundError:
+            pass
         except OSError:
-            with suppress(OSError):  # it is missing, or kept already
+            with suppress(OSError):  # it is kept already
                 self.disk.link(self.path, f"{self.path}.damaged-{int(self.disk.stat(self.path).st_mtime)}")
         paths.make_folder(self.disk, os.path.dirname(self.path))
         data = jsonline.encode_strict_json(add_format_version(fields)).encode()

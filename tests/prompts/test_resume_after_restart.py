@@ -34,7 +34,7 @@ class Route:
 class ResumedQueue:
     def __init__(self):
         self.queues = {"key": StoredPromptQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
-        core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=FLEET, apply_event=lambda _: None)
+        core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=FLEET, log_event=lambda *_, **__: None)
         core.turns, self.core = TurnEvents(lambda: core.fleet, core.home.clock), core
         self.worker = PromptQueueWorker(core, self, self, "key", lambda: None, lambda _: asyncio.sleep(0))
 
