@@ -276,5 +276,7 @@ def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path
                 if isinstance(target, ast.Attribute) and not ast.unparse(target).startswith("self._form.")
             }
             titled = named & {"border_title", "border_subtitle", "label"}
-            made = isinstance(node.value, ast.Call) or path.name == "wall.py"  # whose titles are tried above
+            is_optional = isinstance(node.value, ast.BoolOp) and [*map(ast.unparse, node.value.values[1:])] == ["None"]
+            value = node.value.values[0] if is_optional else node.value
+            made = isinstance(value, ast.Call) or path.name == "wall.py"  # whose titles are tried above
             assert not titled or made, "a title is a Content"

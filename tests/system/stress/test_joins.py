@@ -37,7 +37,9 @@ def test_joins_when_forty_start_at_once_then_forty_entries_stand(comm_home: Path
     book = json.loads((comm_home / "registry.json").read_text(encoding="utf-8"))
     assert sorted(book["agents"]) == sorted(handles)
     assert len(set(handles)) == SESSIONS
-    assert sorted(path.name for path in comm_home.iterdir()) == ["inbox", "read", "registry.json", "self"]
+    # A holder that exits just after its release can leave a reclaim marker, which is never removed (RCL-06).
+    names = sorted(path.name for path in comm_home.iterdir() if ".reclaim." not in path.name)
+    assert names == ["inbox", "read", "registry.json", "self"]
 
 
 def test_joins_when_all_projects_have_one_name_then_no_two_take_one_handle(comm_home: Path) -> None:
