@@ -83,7 +83,7 @@ def test_night_of_every_kind_of_trouble(night, open_dashboard):
     assert stock.count(f"held: {asking} tasks like it wait for a permission") == 6 - asking
     assert night.lines()["blog/strays"]["check"]["main_checkout_changes"] == ["stray"]
     window = open_dashboard(160, 60)
-    window.wait_for_text(f"3 passed  {asking + 2} ask  2 unfinished  3 stopped  {6 - asking} did not start")
+    window.wait_for_text(f"3 passed  {asking + 2} ask  3 unfinished  2 stopped  {6 - asking} did not start")
 
 
 def test_identical_requests_are_allowed_together_and_go_on_in_turn(night, open_dashboard):
