@@ -4,7 +4,7 @@
 // the engine, because Claude Code drops a waiting prompt when the user presses Esc. A prompt is therefore accepted
 // only while the session is idle, and reported as delivered only when its turn has begun.
 
-import { registerToolHooks } from "./tool_hooks.ts";
+import { calls, registerToolHooks } from "./tool_hooks.ts";
 
 const [program] = PATHS;
 const START_TIMEOUT_MS = 10_000;
@@ -15,7 +15,6 @@ const LISTED_COMMANDS = 1000;
 
 const instance = Math.random().toString(36).slice(2); // tells the engine whose memory `results` is
 const results = new Map();
-const calls = new Set(); // the tool calls under way, as promises of their results
 let token;
 let status = "idle";
 let turnRuns = false;
@@ -188,12 +187,6 @@ export function register(on) {
     if (pending?.command && status !== "idle") settle($, pending.id, "delivered"); // its call lasts as long as its menu
     report($);
     return next(event);
-  });
-
-  on("tool.call", { tool: "Bash" }, (_, event, next) => {
-    const call = next(event);
-    calls.add(call);
-    return call.finally(() => calls.delete(call));
   });
 
   on("session.stop", ($, event, next) => {

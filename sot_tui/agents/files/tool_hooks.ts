@@ -13,6 +13,7 @@ const HOOKS = {
 };
 const MAY_USE_MAIL = /sot[-_]tui|comm-/;
 
+export const calls = new Set(); // the Bash calls under way, as promises of their results
 const agentIds = new Map(); // by tool call, because PreToolUse does not say whether a sub-agent is calling
 let hidden; // the hooks that this module runs in place of Claude Code, by event
 let server;
@@ -84,8 +85,8 @@ async function askServer($, name, input, env) {
 
 // Falls back to the hook's own command: the server exits when it is idle or outdated, and an older sot-tui has none.
 async function runHook($, { name, command }, input) {
-  const { CLAUDE_PLUGIN_ROOT, CLAUDE_PLUGIN_DATA, ...env } = await $.process.hookEnv();
-  env.SOT_COMM_HOOKS = (await $.env.get("SOT_COMM_HOOKS")) ?? "";
+  const [variables, hooksSwitch] = await Promise.all([$.process.hookEnv(), $.env.get("SOT_COMM_HOOKS")]);
+  const { CLAUDE_PLUGIN_ROOT, CLAUDE_PLUGIN_DATA, ...env } = { ...variables, SOT_COMM_HOOKS: hooksSwitch ?? "" };
   try {
     return await askServer($, name, input, env);
   } catch {
@@ -140,9 +141,12 @@ export function registerToolHooks(on) {
 
   on("tool.call", { tool: "Bash" }, async ($, event, next) => {
     agentIds.set(event.tool_use_id, event.agentId);
+    const call = next(event);
+    calls.add(call);
     try {
-      return await next(event);
+      return await call;
     } finally {
+      calls.delete(call);
       agentIds.delete(event.tool_use_id);
     }
   });
