@@ -83,8 +83,12 @@ class Project(NamedTuple):
 def find_project(agent: AgentView, name: str, machine: str) -> Project:
     """Return an agent's project. One without a folder is a project of its own, called `name`."""
     root = agent.planned.project if agent.planned else agent.row.root if agent.row else agent.root
-    folder = split_worktree_path(root)[1] or root
-    parent, own = os.path.split(folder)
+    return _find_project_of_folder(root, name, machine)
+
+
+@lru_cache(8192)
+def _find_project_of_folder(root: str, name: str, machine: str) -> Project:
+    parent, own = os.path.split(split_worktree_path(root)[1] or root)
     project = own.partition("-wt-")[0]
     return Project(project or name, machine, os.path.join(parent, project))
 

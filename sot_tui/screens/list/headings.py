@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 from collections import Counter, defaultdict
-from itertools import groupby, pairwise
+from itertools import accumulate, groupby, pairwise
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 MIN_TITLE_CELLS = 30
 """A state is shortened, and a project gets a row of its own, before a title has less than this."""
 _SHORT_STATE_CELLS, _MAX_DEPTH = 8, 3
-_WORD = re.compile(r"[\u2e80-\ud7af]|[^\s/\u2e80-\ud7af]+[\s/]*|[\s/]+")
-"""A word with the gap after it. A part of a path counts as one, and so does a character of a script without gaps."""
 
 
 class Heading(NamedTuple):
@@ -53,7 +51,7 @@ class Heading(NamedTuple):
         *shared, own = self.parts
         wanted = min(show.cell_width(own), cells // 2)
         for at in sorted(range(len(shared)), key=lambda at: -len(shared[at])):
-            words = _WORD.findall(shared[at])
+            words = _split_words(shared[at])
             while words[1:] and show.cell_width("".join(shared)) + wanted > cells:
                 words.pop()
                 shared[at] = "".join(words).rstrip() + show.ELLIPSIS
@@ -140,16 +138,21 @@ def _tell_apart(twins: Sequence[AgentListEntry]) -> dict[str, str]:
     return {line.identity: f" ({show.sanitize(text)})" for line, text in zip(twins, texts, strict=True) if text}
 
 
+def _split_words(text: str) -> list[str]:
+    """Return each word with the gap after it. A part of a path is a word, as is a character of a gapless script."""
+    gapless = r"\u2e80" if text.isascii() else r"\u2e80-\ud7af"  # the range takes 10 ms to compile
+    return re.findall(rf"[{gapless}]|[^\s/{gapless}]+[\s/]*|[\s/]+", text)
+
+
 def _split_where_they_differ(titles: Collection[str]) -> dict[str, tuple[str, ...]]:
-    words = {title: _WORD.findall(title) for title in titles}
-    continuations = defaultdict(set)
-    for title, own in words.items():
-        at = 0
-        for word in own:
+    starts, continuations = {}, defaultdict(set)
+    for title in titles:
+        words = _split_words(title)
+        starts[title] = [0, *accumulate(map(len, words[:-1]))]
+        for at, word in zip(starts[title], words, strict=False):
             continuations[title[:at]].add(word)
-            at += len(word)
     parts = {}
     for title in titles:
-        cuts = [at for at in range(1, len(title)) if len(continuations.get(title[:at], ())) > 1]
+        cuts = [at for at in starts[title][1:] if len(continuations[title[:at]]) > 1]
         parts[title] = tuple(title[start:end] for start, end in pairwise((0, *cuts, len(title))))
     return parts

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompting import syntax
 from sot_tui.base.errors import SotError
+from sot_tui.base.text import short_hash
 from sot_tui.engine.client import (
     CommandOutcome,
     PromptTarget,
@@ -76,7 +76,7 @@ async def send_prompt_or_message(
 
 
 def _hash_prompt_into_id(source: str, recipient: str, text: str) -> str:
-    return hashlib.sha256(ascii((source, recipient, text)).encode()).hexdigest()[:16]
+    return short_hash(ascii((source, recipient, text)))
 
 
 def describe_successful_send(outcome: SendPromptResult, subject: str, name: str) -> str:
