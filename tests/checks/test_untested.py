@@ -2,6 +2,7 @@
 
 import pytest
 
+from sot_tui.base.git.check import UntestedSearch
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.checks.wording import describe_check_in_full
 from sot_tui.work.checks.untested import advance_search
@@ -22,8 +23,12 @@ def cart(project, shop):
     return shop
 
 
-def search(shop, name, budget=600):
+def search(shop, name, budget=6000, run_secs=0):
+    """With `run_secs`, it is as if a hundred earlier runs had each taken that long."""
     check, details = shop.check(name)
+    if run_secs:
+        details = details.with_search(UntestedSearch(runs=100, secs=100 * run_secs), details.pending)
+        budget += 100 * run_secs
     context = MergeContext(get_current_comm_home(), list, print, lambda _: None, time_limit=budget)
     while details.pending:
         details = advance_search(context, details)
@@ -38,11 +43,34 @@ def test_search_marks_the_hunks_that_no_test_notices_and_keeps_them_when_the_bas
     tree = cart.add("a", WORK)
     before = project.git("diff", at=tree)
     check, details = search(cart, "a")
-    assert (list_marks(check), check.evidence.search.runs) == ([("cart.sh", 3), ("refund.sh", 1)], 5)
+    assert (list_marks(check), check.evidence.search.runs) == ([("cart.sh", 3), ("refund.sh", 1)], 3)
     assert describe_check_in_full(check).startswith("passed · 2 changes untested")
     assert (check.needs_a_look, project.git("diff", at=tree)) == (False, before)
     project.commit("newer")
     assert cart.check("a", details).check.evidence == check.evidence
+
+
+@pytest.mark.parametrize(("run_secs", "runs"), [(0, 3), (5000, 104)], ids=["ample time", "first together"])
+def test_search_when_hunks_can_only_be_undone_together_then_they_are_not_marked(project, cart, run_secs, runs):
+    renamed = "{0}=19\nsame=1\nvat=${0}\nalso=1\nfee={1}\n"
+    project.save(project.work, {"cart.sh": renamed.format("a", 1), "tests/run.sh": '. ./cart.sh; test "$vat" = 19'})
+    cart.add("a", {"cart.sh": renamed.format("rate", 2)})
+    check, _ = search(cart, "a", run_secs=run_secs)
+    assert (list_marks(check), check.evidence.search.runs) == ([("cart.sh", 5)], runs)
+
+
+def test_search_when_time_is_short_then_it_begins_with_a_file_that_no_test_notices(project, cart, tmp_path):
+    cart.use(check=f"echo $(cat *.sh) >> {tmp_path}/runs; sh tests/run.sh")
+    cart.add("a", WORK)
+    check, _ = search(cart, "a", run_secs=10000)
+    assert list_marks(check) == [("cart.sh", 3), ("refund.sh", 1)]
+    assert (tmp_path / "runs").read_text().splitlines()[-5:] == [
+        "vat=19 same=1 fee=1 days=14",
+        "vat=19 same=1 fee=1 days=30",
+        "vat=20 same=1 fee=2 days=14",
+        "vat=19 same=1 fee=2 days=30",
+        "vat=20 same=1 fee=1 days=30",
+    ]
 
 
 def test_search_skips_documents_comments_imports_generated_files_and_tests_in_source(project, cart):

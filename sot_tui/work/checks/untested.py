@@ -1,4 +1,7 @@
-"""Finds the changes that can be undone without any test noticing: all together, then by file, then by hunk.
+"""Finds the changes that can be undone without any test noticing.
+
+A hunk is marked only if undoing it alone went unnoticed: hunks that depend on each other may pass together and fail
+alone. If time is short, they are first undone all together and by file, to learn which to try first.
 
 A failure tells nothing, since the undoing may only have broken the build. Each step runs the tests once, after a fresh
 set-up, and returns what is left to try. So the search can give way at any time, and survives a restart.
@@ -94,14 +97,17 @@ def _strip_comments(name: str, lines: list[str]) -> list[str]:
 def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails:
     """Try the next group of hunks. The context's time limit is the budget of the whole search."""
     common, clock, search = details.inputs.common, context.home.clock, details.evidence.search or UntestedSearch()
-    group, *pending = details.pending
     try:
         with locking.lock_repository(context, common, gives_way=True):
             plan = plans.plan_merge(context.home, details.inputs.top, context.list_occupants(), clean=False)
             if name := inputs.find_unapproved_command(common, plan.settings):
                 raise RefusedError(f"the {name} command is not approved")
             began, left = clock.monotonic(), context.time_limit - search.secs
-            limit = min(left, max(_LEAST_SECS, _SLOWDOWN * passed_trees.read_duration(plan)))
+            duration = passed_trees.read_duration(plan)
+            limit = min(left, max(_LEAST_SECS, _SLOWDOWN * duration))
+            run_secs = search.secs / search.runs if search.runs else duration
+            has_time = run_secs * sum(map(len, details.pending)) < left
+            group, *pending = _split_into_hunks(details.pending) if has_time else details.pending
             with Workbench(locking.give_way_to_merges(context._replace(time_limit=limit), common)) as bench:
                 outcome = bench.run_tests(plan, _undo_hunks(plan.source.path, details, group))
     except MergeStoppedError as stopped:
@@ -111,20 +117,26 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
         return details.stop_search(describe_error(error))
     search = search._replace(runs=search.runs + 1, secs=search.secs + clock.monotonic() - began)
     is_late = search.secs >= context.time_limit
-    if not outcome.failure:
-        room = MAX_CHANGES - len(search.changes)
-        search = search._replace(changes=tuple(sorted((*search.changes, *group[:room]))))
-        if group[room:]:
-            return details.with_search(search, (group[room:], *pending)).stop_search("there are too many")
-    elif is_late:
+    if outcome.failure and is_late:
         pending.append(group)
-    elif not group:
+    elif outcome.failure and not group:
         return details.stop_search("the tests fail on this work alone")
-    elif len(group) > 1:
+    elif len(group) > 1 and outcome.failure:
         files = [tuple(members) for _, members in groupby(group, lambda hunk: hunk.path)]
-        pending += files if len(files) > 1 else [(hunk,) for hunk in group]
+        pending = [*files, *pending] if len(files) > 1 else [*pending, *_split_into_hunks(files)]
+    elif len(group) > 1:
+        pending = [*_split_into_hunks([group]), *pending]
+    elif not outcome.failure:
+        search = search._replace(changes=tuple(sorted((*search.changes, *group))))
     details = details.with_search(search, pending)
+    if pending and len(search.changes) >= MAX_CHANGES:
+        return details.stop_search("there are too many")
     return details.stop_search("the time ran out") if is_late and pending else details
+
+
+def _split_into_hunks(groups: Sequence[tuple[Hunk, ...]]) -> list[tuple[Hunk, ...]]:
+    """The empty group, which undoes nothing, stays."""
+    return [single for group in groups for single in [(hunk,) for hunk in group] or [()]]
 
 
 def _undo_hunks(top: str, details: CheckDetails, group: Sequence[Hunk]) -> str:
