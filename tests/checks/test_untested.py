@@ -59,8 +59,8 @@ def test_search_when_hunks_can_only_be_undone_together_then_they_are_not_marked(
     assert (list_marks(check), check.evidence.search.runs) == ([("cart.sh", 5)], runs)
 
 
-def test_search_when_time_is_short_then_it_begins_with_a_file_that_no_test_notices(project, cart, tmp_path):
-    cart.use(check=f"echo $(cat *.sh) >> {tmp_path}/runs; sh tests/run.sh")
+def test_search_when_time_is_short_then_it_begins_with_a_file_that_no_test_notices(cart, tmp_path):
+    cart.use(check=f"echo $(cat cart.sh refund.sh) >> {tmp_path}/runs; sh tests/run.sh")
     cart.add("a", WORK)
     check, _ = search(cart, "a", run_secs=10000)
     assert list_marks(check) == [("cart.sh", 3), ("refund.sh", 1)]

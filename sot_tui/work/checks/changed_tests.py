@@ -36,7 +36,9 @@ _RUNNER_SETTINGS = re.compile(
 _MANIFESTS = frozenset({"package.json", "pyproject.toml", "setup.cfg", "Cargo.toml", "tsconfig.json", "pom.xml"})
 """They hold the check's settings among much else."""
 _RECIPES = {"make": "Makefile", "just": "justfile", "rake": "Rakefile"}
-_SCRIPT = re.compile(r"""(?:^|[;&|(\n]|\b(?:(?:ba|z)?sh|python[\d.]*|node|ruby|perl|run) )\s*['"]?([\w./-]+)""")
+_SCRIPT = re.compile(
+    r"""(?:^|[;&|(\n]|(?<![\w.-])(?:(?:ba|z)?sh|python[\d.]*|node|ruby|perl|run) )\s*['"]?([\w./-]+)"""
+)
 _SKIP = re.compile(r"[.@](?:[Ss]kip|xfail|only|Disabled|Ignore)|#\[ignore|\bx(?:it|describe)\(|(?m:^\s*return;?\s*$)")
 _TEST_SETTING = re.compile(
     r'"(?:(?:pre)?test|check|lint)[^"]*" *:|"(?:jest|mocha|ava)" *: *\{|addopts|testpaths|tool[.:]pytest|norecursedirs'

@@ -21,6 +21,7 @@ _SPECIAL = re.compile(
     r"|e2e|bench\w*|fuzz\w*|windows|macos|cross|downstream)(?![a-z])"
 )
 """Jobs that need another platform or other versions, or that do more than check."""
+_CHECK_WORD = re.compile(r"lint|(?<!la)test|[tn]ox|ruff")
 _MAY_FAIL = ("continue-on-error", "allow_failure")
 _ROUTINE_ACTION = re.compile(r"(?i)actions/|setup|cache|toolchain|install|upload|codecov|coveralls|harden")
 _ROUTINE_COMMAND = re.compile(r"(?:echo|set|ls|pwd|env|which|source|\.)(?:\s|$)|.* (?:--version|-V|version)$")
@@ -47,7 +48,8 @@ def read_ci_steps(root: ProjectFolder) -> list[ProjectStep]:
             steps.append(ProjectStep(source, "", f"{source}, which could not be read", None))
         for name, job in _list_jobs(source, settings):
             found = list(_read_job(source, settings, job))
-            if not any(step.kind in CHECK_KINDS or re.search(r"lint|test|tox|ruff", step.command) for step in found):
+            has_checks = any(step.kind in CHECK_KINDS or _CHECK_WORD.search(step.command) for step in found)
+            if not (has_checks or _CHECK_WORD.match(name)):
                 continue
             is_special = _SPECIAL.search(f"{os.path.basename(source)} {name} {_get_text(job, 'runs-on')}")
             if is_special or "services" in job or "true" in {_get_text(job, key) for key in _MAY_FAIL}:

@@ -57,6 +57,7 @@ _NOTHING_NEW = {
 }
 _OPTIONAL_TOOLS = {"uv", "uvx", "just", "task", "golangci-lint", "staticcheck", "shellcheck"}
 """No set-up installs them, and the manifests give a check without them."""
+_PYTHON_TOOL = re.compile(r"(?m)(?:^|&&|;| -m)[\s@-]*([tn]ox|ruff|flake8|black|isort|pylint|mypy|pyright)(?!\S)")
 _PRE_COMMIT = ".pre-commit-config.yaml"
 
 
@@ -84,7 +85,8 @@ def propose_commands(top: str) -> Proposal:
     parts, found = _find_parts(root), read_ci_steps(root)
     parts, unchecked = parts[:_MAX_PARTS], [f"{part.folder} (too many parts)" for part in parts[_MAX_PARTS:]]
     in_ci = {step.kind for step in found if _is_taken(root, step)}
-    found += [step for step in _list_runner_steps(root, parts) if step.kind not in in_ci]
+    tasks = [step for step in _list_runner_steps(root, parts) if step.kind not in in_ci]
+    found += [step._replace(is_usable=_has_python_tools(root, step, parts, found)) for step in tasks]
     found += _list_pre_commit_steps(root, parts, found)
     taken = [step for step in found if _is_taken(root, step)]
     steps = [ProjectStep(part.manifest, part.folder, part.commands.setup, StepKind.INSTALL) for part in parts]
@@ -206,6 +208,23 @@ def _list_runner_steps(root: ProjectFolder, parts: list[_Part]) -> Iterator[Proj
                 yield ProjectStep(os.path.join(folder, source), folder, f"{runner} {name}", kind)
 
 
+def _has_python_tools(root: ProjectFolder, task: ProjectStep, parts: list[_Part], in_ci: list[ProjectStep]) -> bool:
+    """Return whether a task finds its tools. Many a Makefile calls some that only its author has installed."""
+    import shutil  # noqa: PLC0415  (slow to import)
+
+    text = _expand_step(root, task)
+    tools = set(_PYTHON_TOOL.findall(text))
+    if tools & {"tox", "nox"}:  # they would run every version of Python
+        return False
+    installs = [step.command for step in in_ci if step.kind is StepKind.INSTALL] + re.findall(r"install .*", text)
+    for part in parts:
+        folder, words = root.enter(part.folder), part.commands.setup.split()
+        installs += (*words, *map(folder.read, (*words, "uv.lock", "poetry.lock", "setup.py", "setup.cfg")))
+        keys = (("project",), ("dependency-groups",), ("tool", "poetry"))
+        installs += (str(folder.read_table("pyproject.toml", *key)) for key in keys)
+    return all(shutil.which(tool) or any(tool in install for install in installs) for tool in tools)
+
+
 def _list_pre_commit_steps(root: ProjectFolder, parts: list[_Part], others: list[ProjectStep]) -> list[ProjectStep]:
     import shutil  # noqa: PLC0415  (slow to import)
 
@@ -222,6 +241,9 @@ def _list_pre_commit_steps(root: ProjectFolder, parts: list[_Part], others: list
 
 def _runs_tests_of(root: ProjectFolder, step: ProjectStep, part: _Part) -> bool:
     text = _expand_step(root, step) if step.kind is StepKind.TEST else ""
+    own = ProjectStep(part.manifest, part.folder, part.commands.check, StepKind.TEST)
+    if text and step.folder == part.folder and step.command in map(str.strip, _expand_step(root, own).split("\n")):
+        return True  # the manifest's script only calls this step
     is_there = part.folder == step.folder or bool(part.folder and part.folder in text)
     return is_there and bool(re.search(rf"(?i)\b(?:{LANGUAGES[part.language].test_words})\b", text))
 

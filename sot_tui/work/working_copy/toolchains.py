@@ -41,14 +41,13 @@ class ProjectFolder(NamedTuple):
         return ""
 
     def read_table(self, name: str, *keys: str) -> dict[str, Any]:
-        """Return a table of a JSON, TOML or YAML file; an empty one if it is missing or malformed."""
+        """Return a table of a JSON, TOML, INI or YAML file; an empty one if it is missing or malformed."""
         import json  # noqa: PLC0415  (slow to import)
         import tomllib  # noqa: PLC0415  (slow to import)
 
+        parsers = {".json": json.loads, ".toml": tomllib.loads, ".ini": _parse_ini, ".cfg": _parse_ini}
         try:
-            table = {".json": json.loads, ".toml": tomllib.loads}.get(os.path.splitext(name)[1], _parse_yaml)(
-                self.read(name)
-            )
+            table = parsers.get(os.path.splitext(name)[1], _parse_yaml)(self.read(name))
             for key in keys:
                 table = table[key]
         except (ValueError, LookupError, TypeError, RecursionError):
@@ -61,7 +60,21 @@ class ProjectFolder(NamedTuple):
 
     @property
     def test_extras(self) -> list[str]:
-        return self.list_test_groups("project", "optional-dependencies")
+        in_script = re.findall(r"""["'](\w+)["']\s*:""", self.read("setup.py").partition("extras_require")[2])
+        declared = {*in_script, *self.read_table("setup.cfg", "options.extras_require")}
+        declared.update(self.read_table("pyproject.toml", "project", "optional-dependencies"))
+        return [name for name in _TEST_GROUPS if name in declared]
+
+
+def _parse_ini(text: str) -> Any:
+    import configparser  # noqa: PLC0415  (slow to import)
+
+    parser = configparser.ConfigParser(interpolation=None, strict=False, inline_comment_prefixes=("#",))
+    try:
+        parser.read_string(text)
+    except configparser.Error as error:
+        raise ValueError from error
+    return {name: dict(section) for name, section in parser.items()}
 
 
 def _parse_yaml(text: str) -> Any:
@@ -82,9 +95,9 @@ class Language(NamedTuple):
 
 LANGUAGES = {
     "Python": Language("py", r"pytest|unittest|tox|nox|py"),
-    "JavaScript": Language("ts tsx jsx vue svelte", "npm|pnpm|yarn|bun|node|jest|vitest|mocha|ava"),
+    "JavaScript": Language("js mjs cjs ts tsx jsx vue svelte", "npm|pnpm|yarn|bun|node|jest|vitest|mocha|ava"),
     "Rust": Language("rs", "cargo"),
-    "Go": Language("Go", r"go\)? test|gotestsum"),
+    "Go": Language("go", r"go\)? test|gotestsum"),
     "Java": Language("java kt scala", "mvnw?|gradlew?"),
     "C": Language("c cc cpp"),
     "C#": Language("cs"),
@@ -121,8 +134,8 @@ def _choose_python_tests(folder: ProjectFolder) -> str:
     tests = sorted(filter(_PYTHON_TEST.search, folder.files))
     if not tests:
         return ""
-    manifests = ("pyproject.toml", "setup.cfg", "pytest.ini", *filter(_REQUIREMENTS.fullmatch, folder.files))
-    if any("pytest" in folder.read(name) for name in manifests):
+    manifests = ("pyproject.toml", "setup.cfg", "pytest.ini", "tox.ini")
+    if any("pytest" in folder.read(name) for name in (*manifests, *filter(_REQUIREMENTS.fullmatch, folder.files))):
         return "-m pytest"
     if "manage.py" in folder.files:
         return "manage.py test"
@@ -160,7 +173,8 @@ def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
         return _propose_poetry(folder)
     if os.path.exists(f"{folder.path}/uv.lock"):  # libraries often do not track it
         return _propose_uv(folder)
-    wanted = [word for name in sorted(filter(_REQUIREMENTS.fullmatch, folder.files)) for word in ("-r", name)]
+    lists = sorted(filter(_REQUIREMENTS.fullmatch, folder.files))
+    wanted = [word for name in lists for word in ("-r", name)]
     manifest, tests = folder.read_table("pyproject.toml"), _choose_python_tests(folder)
     has_src = any(name.startswith("src/") for name in folder.files)
     if "setup.py" in folder.files or "build-system" in manifest or ("project" in manifest and has_src):
@@ -169,11 +183,19 @@ def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
         wanted += _list_requirements(folder.read_table("pyproject.toml", "project"), ("dependencies",))
         wanted += _list_requirements(folder.read_table("pyproject.toml", "project", "optional-dependencies"))
     wanted += _list_requirements(folder.read_table("pyproject.toml", "dependency-groups"))
+    if not folder.test_extras and lists in ([], ["requirements.txt"]):
+        wanted += _list_tox_requirements(folder)
     wanted += ["pytest"] * ("pytest" in tests and "pytest" not in wanted)
     venv = "venv" if os.path.isdir(f"{folder.path}/venv") else ".venv"
     install = f"{venv}/bin/pip install -q"
     setup = f"python3 -m venv {venv}" + f" && {install} {shlex.join(wanted)}" * bool(wanted)
     return ProposedCommands(setup, tests and f"{venv}/bin/python {tests}", install=install)
+
+
+def _list_tox_requirements(folder: ProjectFolder) -> list[str]:
+    """List what tox installs for the tests, except lines with a substitution or for only some environments."""
+    lines = folder.read_table("tox.ini", "testenv").get("deps", "").split("\n")
+    return [line for line in lines if re.fullmatch(r"(?:-r ?|\w)[^:{]*", line)]
 
 
 def _list_requirements(table: dict[str, Any], groups: tuple[str, ...] = _TEST_GROUPS) -> list[str]:

@@ -54,6 +54,13 @@ def test_parts_when_ci_or_make_tests_only_one_then_the_others_are_added_or_named
     assert "Not checked: Ruby in api" in notes
 
 
+def test_notes_name_code_without_a_manifest_and_a_test_job_with_unknown_tools(propose):
+    jobs = {"test": {"steps": [{"run": "hatch run cov"}]}, "greet": {"steps": [{"run": "greet --latest"}]}}
+    files = {".github/workflows/ci.yml": json.dumps({"on": "push", "jobs": jobs}), "tool/a.go": "", "web/a.js": ""}
+    notes = propose(PYTHON | files)[2].split("\n")
+    assert notes[:2] == ["Not checked: Go in tool, JavaScript in web", "Left out: hatch run cov"]
+
+
 @pytest.mark.parametrize(
     ("files", "setup", "check"),
     [
@@ -76,6 +83,27 @@ def test_parts_when_ci_or_make_tests_only_one_then_the_others_are_added_or_named
         (NPM | {".github/workflows/a.yml": "on: [push\n"}, "npm ci", "npm run lint && npm test"),
         (NPM | workflow({"run": "npx tsc", "working-directory": ".."}), "npm ci", "npm run lint && npm test"),
         (workflow("./build.sh", "npx tsc") | {"build.sh": "touch a{1,2}"}, "bash ./build.sh", "npx tsc"),
+        (PYTHON | {"Makefile": "test:\n\ttox\nlint:\n\t@pyright .\n"}, PIP, ".venv/bin/python -m pytest"),
+        (
+            PYTHON | {"Makefile": "lint:\n\tpyright .\n", "requirements.txt": "pyright==1"},
+            PIP.replace("pytest", "-r requirements.txt pytest"),
+            "make lint && .venv/bin/python -m pytest",
+        ),
+        (
+            PYTHON | {"tox.ini": "[testenv]\ndeps =\n  mock>=4  # why\n  py38: old\n  {[a]deps}\n  -rmore.txt\n"},
+            PIP.replace("pytest", "'mock>=4' -rmore.txt pytest"),
+            ".venv/bin/python -m pytest",
+        ),
+        (
+            PYTHON | {"setup.py": "setup(extras_require={'tests': []})", "setup.cfg": "[options.extras_require]\ndev="},
+            PIP.replace("pytest", "-e '.[dev,tests]' pytest"),
+            ".venv/bin/python -m pytest",
+        ),
+        (
+            {"package.json": json.dumps({"scripts": {"test": "make test"}}), "Makefile": "test:\n\t./all\n"},
+            "npm install --no-package-lock",
+            "make test",
+        ),
         ({"bun.lock": "", "a.test.ts": ""}, "bun install --frozen-lockfile", "bun test"),
         ({"pom.xml": "", "mvnw": "", "core/pom.xml": ""}, "", "./mvnw -B verify"),
         ({"build.gradle.kts": ""}, "", "gradle --no-daemon check"),
