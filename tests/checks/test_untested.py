@@ -77,7 +77,7 @@ def test_search_skips_documents_comments_imports_generated_files_and_tests_in_so
     project.save(project.work, {"a.py": 'import os\n\n\ndef f():\n    """Old."""\n    return 1\n', "lib.rs": "a\n"})
     python = 'import os, re\n\n\ndef f():\n    """New."""\n    return 1  # why\n'
     others = {"README.md": "x\n", "x.lock": "x\n", "api.go": "// DO NOT EDIT\nx\n", "lib.rs": "a\nb\n#[test]\nc\n"}
-    cart.add("a", {"a.py": python, **others})
+    cart.add("a", {"a.py": python, "MANIFEST.in": "x\n", **others})
     check, _ = search(cart, "a")
     assert (list_marks(check), check.evidence.search.runs) == ([], 0)
 

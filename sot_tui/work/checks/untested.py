@@ -41,7 +41,7 @@ _SLOWDOWN, _LEAST_SECS = 10, 120
 """Half-undone code may loop for ever, so a run gets this many times the check's duration."""
 _NOT_SOURCE = re.compile(
     r"(?:^|/)(?:\.|(?:docs?|examples?|vendor|changelog\.d)/|(?:LICEN[CS]E|COPYING|AUTHORS|NEWS|README|CHANGES)[A-Z]*$)"
-    r"|\.(?:mdx?|rst|txt|adoc|svg|pyi|d\.[cm]?ts|snap)$|(?:^|/)go\.mod$"
+    r"|\.(?:mdx?|rst|txt|adoc|svg|pyi|d\.[cm]?ts|snap)$|(?:^|/)(?:go\.mod|MANIFEST\.in|CODEOWNERS)$"
 )
 _GENERATED = re.compile(r"@generated|DO NOT EDIT|(?i:auto-?generated)")
 _INLINE_TEST = re.compile(r"#\[(?:\w+::)?test\b|#\[cfg\(test\)|import\.meta\.vitest")
