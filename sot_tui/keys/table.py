@@ -637,7 +637,7 @@ _ACTIONS = (
         KeyContext.PROJECT,
         "confirm_alternative",
         ("A",),
-        "decline",
+        "",
         "Decline: go on without it, and do not ask again.",
     ),
     UserAction(KeyContext.PROJECT, "down", ("down",), "edit", "Go to the next field."),

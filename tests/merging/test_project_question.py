@@ -110,6 +110,18 @@ async def test_dialog_when_declined_then_it_is_not_asked_again_but_can_be_opened
 
 
 @pytest.mark.usefixtures("forked_subprocesses")
+async def test_dialog_when_its_notes_are_long_then_a_small_screen_still_has_its_buttons_and_hints(project, comm_home):
+    project.save(project.work, {f"service-{name}/go.mod": "" for name in "abcdefgh"} | {"app.rb": ""})
+    project.git("config", "sot-tui.setup", "true")
+    project.agent("a")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("equals_sign")
+        wanted = ("Not checked: Ruby", "From service-d/go.mod", "Decline (D)", "esc cancel")
+        await opened.until(lambda: all(text in opened.screen_text() for text in wanted), "the whole dialog")
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
 async def test_dialog_when_a_teardown_cannot_be_shown_whole_then_it_is_neither_approved_nor_run(
     project, comm_home, tmp_path
 ):

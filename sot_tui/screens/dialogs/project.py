@@ -38,7 +38,9 @@ _FIELDS = {
 }
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
 _TRIAL_POLL_SECS = 2.0
-_FIXED_ROWS = 11
+_ROOMY_HEIGHT = 30
+_FIXED_ROWS, _BLANK_ROWS = 6, 4
+"""The window's top line, the border, the title, the buttons and the hints; and the margins, unless it is tight."""
 _WHEN = (
     RadioOption("merge", "before a merge"),
     RadioOption("turn", "also after each turn"),
@@ -118,9 +120,11 @@ class ProjectDialog(YesNoDialog[bool]):
 
     def refresh_on_clock_tick(self) -> None:
         """Give the notes the rows that the commands and the buttons leave."""
+        height = self.app.size.height
+        self.set_class(is_tight := height < _ROOMY_HEIGHT, "-tight")
+        above = sum(part.size.height for part in self.query("#project-note, #project-fields"))
         for notes in self.query("#project-notes"):
-            fields = self.get_cached_child("project-fields", VerticalScroll)
-            notes.styles.max_height = max(1, self.app.size.height - _FIXED_ROWS - fields.size.height)
+            notes.styles.max_height = max(1, height - above - _FIXED_ROWS - (0 if is_tight else _BLANK_ROWS))
 
     def action_up(self) -> None:
         self.set_focus(self._when if self._when.is_attached and self.focused is not self._when else self._fields[-1])
