@@ -136,7 +136,7 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
 
 def _split_into_hunks(groups: Sequence[tuple[Hunk, ...]]) -> list[tuple[Hunk, ...]]:
     """The empty group, which undoes nothing, stays."""
-    return [single for group in groups for single in [(hunk,) for hunk in group] or [()]]
+    return [group[at : at + 1] for group in groups for at in range(len(group) or 1)]
 
 
 def _undo_hunks(top: str, details: CheckDetails, group: Sequence[Hunk]) -> str:

@@ -45,6 +45,7 @@ class ProjectFolder(NamedTuple):
         import json  # noqa: PLC0415  (slow to import)
         import tomllib  # noqa: PLC0415  (slow to import)
 
+        parsers: dict[str, Callable[[str], Any]]
         parsers = {".json": json.loads, ".toml": tomllib.loads, ".ini": _parse_ini, ".cfg": _parse_ini}
         try:
             table = parsers.get(os.path.splitext(name)[1], _parse_yaml)(self.read(name))
