@@ -129,6 +129,8 @@ def test_pass_after_a_failure_is_flagged_for_any_test_that_the_agent_edited_sinc
         (["test errors::a ... ok", "test tax ... FAILED", "error: test failed"], 1),
         (["> tsc", "a.ts(1,1): error TS2304", "npm error code 2"], 1),
         (["npm warn deprecated a@1", "npm error code E404"], 1),
+        (["npm error code E404", "npm error 404 Not Found", "npm error", "npm error A complete log"], 1),
+        (["> node a.js", "totals differ", "npm error", "npm error code 1"], 1),
         (["one", "totals differ", "make[1]: *** [test] Error 1"], 1),
     ],
 )

@@ -12,7 +12,8 @@ if TYPE_CHECKING:
 
 SUMMARY_CHARS = 300
 _FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
-_WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error|warn|WARN) "
+_WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error|warn|WARN)(?: |$)"
+_NPM_CAUSE = r"npm (?:ERR!|error) (?!(?:code|errno|syscall|path) |A complete log)\S"
 _SKIPPED = re.compile(
     r"(?:^\s*|[,;|:=] +)(\d{1,9}) (?:(?:tests? )?skip(?:ped)?|pending|ignored(?=;))(?=$|[,;]| in | \()"
     r"|(?:skipped=|Skipped: |^\W+skip(?:ped)? +)(\d{1,9})|^\s*--- SKIP"
@@ -41,7 +42,8 @@ def list_failed_tests(output: Sequence[str]) -> list[str]:
 
 def pick_failure_line(output: Sequence[str]) -> str:
     """Return the line of a failed command's output that most likely says what failed, or ""."""
-    lines = [line for line in output if not re.match(_WRAPPER_LINE, line)] or output
+    lines = [line for line in output if line.strip() and not re.match(_WRAPPER_LINE, line)]
+    lines = lines or [line for line in output if re.match(_NPM_CAUSE, line)][:1] or list(output)
     matches = (line for pattern in _FAILURE_LINES for line in lines if re.search(pattern, line))
     line = next(matches, lines[-1] if lines else "").strip()[:4000]
     # The scratch worktree's long path would push a file's name off the line.
