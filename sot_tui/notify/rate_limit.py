@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from sot_tui.base import jsonline
 from sot_tui.base.clock import format_age
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -62,22 +62,17 @@ class RateLimitFile:
     def __init__(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
         from zlib import crc32  # noqa: PLC0415  (only needed once a topic is configured)
 
-        self._home = home
-        self._path = f"{state_dir}/pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
+        name = f"pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
+        self._file = JsonFile(home.disk, f"{state_dir}/{name}", 256)
 
     def read(self) -> RateLimitPause:
         """Return the stored rate limit pause. If the file is missing or invalid, the result means "not paused"."""
-        with suppress(OSError, jsonline.StrictJsonError):
-            match jsonline.decode_object(self._home.disk.read_with_size_limit(self._path, 256)):
-                case {"version": 1, "until": float(until) | int(until), "refusals": int(refusals)}:
-                    return RateLimitPause(until, refusals)
-        return RateLimitPause()
+        return self._file.read_or_default(stored_as(RateLimitPause), RateLimitPause())
 
     def write(self, pause: RateLimitPause) -> bool:
         """Save the rate limit pause for other processes to read. Return whether that succeeded."""
-        data = jsonline.encode_strict_json({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
         with suppress(OSError):
-            self._home.replace_file(self._path, data)
+            self._file.write({"version": 1, **pause._asdict()})  # releases up to 0.3 require the version
             return True
         return False
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 from enum import Enum
 
 from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings
 
@@ -52,6 +52,15 @@ class PushSenderProcess(NamedTuple):
     """Whether a service manager started it."""
 
 
+class _SenderRecord(NamedTuple):
+    pid: int
+    start: str
+    what: str
+    mark: str
+    settings: str
+    managed: bool = False
+
+
 def resolve_engine_push_topic(home: CommHome, environ: Mapping[str, str], process_kind: str) -> PushTarget | None:
     """Return the ntfy topic that the engine should push to, or None if there is none.
 
@@ -69,7 +78,6 @@ def record_notifyd_push_topic(
 ) -> None:
     """Save a hash of the ntfy topic that this notify daemon pushes to, so that an outdated topic can be reported."""
     with suppress(OSError):  # the record is only informational
-        paths.make_folder(home.disk, state_dir)
         _write_sender_record(home, f"{state_dir}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
 
 
@@ -89,18 +97,13 @@ def _write_sender_record(
 ) -> None:
     pid = home.procs.pid()
     start = home.procs.read_process_start_time(pid) or ""
-    record = {
-        "pid": pid,
-        "start": start,
-        "what": process_kind,
-        "mark": _hash_topic_and_token(target, pid, start),
-        "settings": paths.settings_file(environ),
-        # systemd.exec(5) gives the pid that it started, so a child that inherits the variable does not match.
-        "managed": environ.get("SYSTEMD_EXEC_PID") == str(pid),
-    }
+    # systemd.exec(5) gives the pid that it started, so a child that inherits the variable does not match.
+    managed = environ.get("SYSTEMD_EXEC_PID") == str(pid)
+    mark = _hash_topic_and_token(target, pid, start)
+    record = _SenderRecord(pid, start, process_kind, mark, paths.settings_file(environ), managed)
     file = JsonFile(home.disk, path, _RECORD_BYTES)
-    if file.read_fields_or_empty() != record:
-        file.write(record)
+    if file.read_or_default(stored_as(_SenderRecord), None) != record:
+        file.write(record._asdict())
 
 
 def _read_sender_record(
@@ -110,21 +113,12 @@ def _read_sender_record(
 
     Return None if the file is invalid or the process has exited.
     """
-    record = JsonFile(home.disk, path, _RECORD_BYTES).read_fields_or_empty()
-    pid, texts = record.get("pid"), [record.get(name) for name in ("start", "what", "mark", "settings")]
-    if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):
+    record = JsonFile(home.disk, path, _RECORD_BYTES).read_or_default(stored_as(_SenderRecord), None)
+    if not record or record.pid <= 0 or home.procs.read_process_start_time(record.pid) != record.start:
         return None
-    start, process_kind, fingerprint, settings_file = map(str, texts)
-    if home.procs.read_process_start_time(pid) != start:
-        return None
-    settings_file = "" if settings_file == paths.settings_file(environ) else settings_file
-    return PushSenderProcess(
-        pid,
-        process_kind,
-        _compare_sender_topic_with_ours(fingerprint, _hash_topic_and_token(our_target, pid, start)),
-        settings_file,
-        managed=record.get("managed") is True,
-    )
+    sends = _compare_sender_topic_with_ours(record.mark, _hash_topic_and_token(our_target, record.pid, record.start))
+    settings_file = "" if record.settings == paths.settings_file(environ) else record.settings
+    return PushSenderProcess(record.pid, record.what, sends, settings_file, record.managed)
 
 
 def _compare_sender_topic_with_ours(theirs: str, ours: str) -> PushTopicMatch:

@@ -27,6 +27,8 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure
+from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
+from sot_tui.notify.settings import PushTarget
 from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
 from tests.support.forking import preloaded
@@ -48,6 +50,7 @@ def kinds(home):
         hosting.release()
         return stance is EngineRole.HOST
 
+    pause = RateLimitFile(home, state, PushTarget("http://localhost/topic", ""))
     return {
         "aside": (
             lambda: snoozes.write_snoozes(home, env, {"a": AgentStateWhenSnoozed()}),
@@ -73,10 +76,11 @@ def kinds(home):
             lambda: handle_links.read_address_to_session_links(home, env, {"a": 1}),
         ),
         "machine": (hosts, hosts),
+        "pause": (lambda: pause.write(RateLimitPause(1.0, 1)), lambda: pause.read().refusals),
     }
 
 
-@pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "machine"])
+@pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "machine", "pause"])
 def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm_home, kind):
     write, read = kinds(get_current_comm_home())[kind]
     write()

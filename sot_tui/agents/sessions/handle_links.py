@@ -15,7 +15,7 @@ from contextlib import suppress
 
 from sot_tui.agents import catalog, codex, conversations
 from sot_tui.base import paths, processes
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm import names
@@ -44,6 +44,18 @@ class HandleSessionLink(NamedTuple):
     """The linked git worktree that the agent had moved into at its last hook, as long as that folder exists."""
 
 
+class _StoredLink(NamedTuple):
+    home: str = ""
+    """The path of the comm home that has the address."""
+    session: str = ""
+    asked: str = ""
+    pid: int = 0
+    start: str | None = None
+    domain: str = ""
+    """The machine and pid namespace in which `pid` counts."""
+    worktree: str = ""
+
+
 def handle_session_links_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/sessions"
 
@@ -67,26 +79,21 @@ def link_handle_to_session(
     if not joins and is_handle_used_by_other_agent(home, environ, handle):
         return
     pid, variable = find_ancestor_agent(home.procs.pid())
-    path = f"{handle_session_links_folder(environ)}/{handle}.json"
-    previous = _read_link_file(home, path)
-    session = (
-        session or environ.get(variable, "") or str(previous.get("session", "") if previous.get("pid") == pid else "")
+    previous = _read_link(home, environ, handle)
+    own = previous if previous.pid == pid else _StoredLink()
+    link = _StoredLink(
+        home.path,
+        (session or environ.get(variable, "") or own.session)[:QUESTION_CHARS],
+        previous.asked if asked is None else asked[:QUESTION_CHARS],
+        pid,
+        home.procs.read_process_start_time(pid) if pid else None,
+        _format_machine_and_pid_namespace(home),
+        own.worktree if worktree is None else worktree,
     )
-    link = {
-        "home": home.path,
-        "session": session[:QUESTION_CHARS],
-        "asked": previous.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
-        "pid": pid,
-        "start": home.procs.read_process_start_time(pid) if pid else None,
-        "domain": _format_machine_and_pid_namespace(home),
-    }
-    if worktree is None and previous.get("pid") == pid:
-        worktree = str(previous.get("worktree", ""))
-    if worktree:
-        link["worktree"] = worktree
-    if link != previous and (previous or pid or link["session"] or asked):
+    if link != previous and (previous.home or pid or link.session or asked):
+        fields = {name: value for name, value in link._asdict().items() if value or name != "worktree"}
         with suppress(OSError, UnicodeError):
-            JsonFile(home.disk, path).write(link)
+            _open_link_file(home, environ, handle).write(fields, stored_as(_StoredLink))
 
 
 def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
@@ -94,31 +101,19 @@ def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], ha
 
     Always False if this process runs in a terminal that sot-tui manages.
     """
-    stored = (
-        {}
-        if environ.get("SOT_WORKSPACE_ID")
-        else _read_link_file(home, f"{handle_session_links_folder(environ)}/{handle}.json")
-    )
-    pid = stored.get("pid")
-    if (
-        not isinstance(pid, int)
-        or not pid
-        or pid in processes.iter_ancestors(home.procs.pid())
-        or stored.get("home") != home.path
-    ):
+    link = _StoredLink() if environ.get("SOT_WORKSPACE_ID") else _read_link(home, environ, handle)
+    if not link.pid or link.pid in processes.iter_ancestors(home.procs.pid()) or link.home != home.path:
         return False
-    if stored.get("domain") != _format_machine_and_pid_namespace(home) or _has_process_exited(home, stored):
+    if link.domain != _format_machine_and_pid_namespace(home) or _has_process_exited(home, link):
         return False
-    return codex.SERVER.shared not in processes.read_arguments_or_process_name(pid) or _is_codex_thread_open(
-        pid, stored.get("session")
-    )
+    return not _is_shared_codex_server(link.pid) or _is_codex_thread_open(link)
 
 
 def is_handle_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) is already linked to the agent session in which this process runs."""
     pid = find_ancestor_agent(home.procs.pid())[0]
-    link = _read_link_file(home, f"{handle_session_links_folder(environ)}/{handle}.json")
-    return bool(pid) and link.get("pid") == pid and not is_handle_used_by_other_codex_thread(home, environ, handle)
+    link = _read_link(home, environ, handle)
+    return bool(pid) and link.pid == pid and not is_handle_used_by_other_codex_thread(home, environ, handle)
 
 
 def is_handle_used_by_other_codex_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
@@ -127,21 +122,25 @@ def is_handle_used_by_other_codex_thread(home: CommHome, environ: Mapping[str, s
     Codex's shared server runs several conversations (threads) in one process, so the pid cannot tell them apart.
     """
     pid, variable = find_ancestor_agent(home.procs.pid())
-    link = _read_link_file(home, f"{handle_session_links_folder(environ)}/{handle}.json")
-    if not pid or link.get("pid") != pid or codex.SERVER.shared not in processes.read_arguments_or_process_name(pid):
+    link = _read_link(home, environ, handle)
+    if not pid or link.pid != pid or not _is_shared_codex_server(pid):
         return False
-    return link.get("session") != environ.get(variable) and _is_codex_thread_open(pid, link.get("session"))
+    return link.session != environ.get(variable) and _is_codex_thread_open(link)
 
 
-def _is_codex_thread_open(server: int, thread: object) -> bool:
-    """Return whether a Codex server still has a thread open.
+def _is_shared_codex_server(pid: int) -> bool:
+    return codex.SERVER.shared in processes.read_arguments_or_process_name(pid)
+
+
+def _is_codex_thread_open(link: _StoredLink) -> bool:
+    """Return whether a link's Codex server still has its thread open.
 
     Returns True if that is unknown, so that the thread does not lose its mail address.
     """
-    variables = processes.read_selected_env_vars(server, ("HOME", codex.TABLE.folder_variable))
+    variables = processes.read_selected_env_vars(link.pid, ("HOME", codex.TABLE.folder_variable))
     if variables is processes.UNKNOWN:
         return True
-    return os.path.exists(f"{codex.TABLE.config_folder(variables)}/{codex.LOCKS}/{thread}.lock")
+    return os.path.exists(f"{codex.TABLE.config_folder(variables)}/{codex.LOCKS}/{link.session}.lock")
 
 
 def read_address_to_session_links(
@@ -155,19 +154,13 @@ def read_address_to_session_links(
     with suppress(OSError):
         for name in home.disk.listdir(directory):
             handle, ending = os.path.splitext(name)
-            stored = _read_link_file(home, f"{directory}/{name}") if ending == ".json" and handle in handles else {}
-            if stored.get("home") == home.path:
+            stored = _read_link(home, environ, handle) if ending == ".json" and handle in handles else None
+            if stored and stored.home == home.path:
                 domain = domain or _format_machine_and_pid_namespace(home)
-                gone = stored.get("domain") == domain and (
-                    _has_process_exited(home, stored) or _has_thread_closed(stored)
-                )
-                pid = stored.get("pid")
-                pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
-                worktree = str(stored.get("worktree", ""))
-                worktree = worktree if os.path.isabs(worktree) and os.path.exists(f"{worktree}/.git") else ""
-                links[handle] = HandleSessionLink(
-                    str(stored.get("session", "")), str(stored.get("asked", "")), gone, pid, worktree
-                )
+                pid = stored.pid if stored.domain == domain else 0
+                gone = bool(pid) and (_has_process_exited(home, stored) or _has_thread_closed(stored))
+                exists = os.path.isabs(stored.worktree) and os.path.exists(f"{stored.worktree}/.git")
+                links[handle] = HandleSessionLink(stored.session, stored.asked, gone, pid, stored.worktree * exists)
     local_rows = _list_local_row_ids(home, environ)
     for handle, entry in handles.items() if local_rows else ():
         if (row := getattr(entry, "workspace_id", "")) in local_rows:
@@ -197,8 +190,13 @@ def _read_row_conversation_id(home: CommHome, environ: Mapping[str, str], row: o
     return ""
 
 
-def _read_link_file(home: CommHome, path: str) -> dict[str, object]:
-    return JsonFile(home.disk, path, _LIMIT).read_fields_or_empty()
+def _open_link_file(home: CommHome, environ: Mapping[str, str], handle: str) -> JsonFile:
+    return JsonFile(home.disk, f"{handle_session_links_folder(environ)}/{handle}.json", _LIMIT)
+
+
+def _read_link(home: CommHome, environ: Mapping[str, str], handle: str) -> _StoredLink:
+    link = _open_link_file(home, environ, handle).read_or_default(stored_as(_StoredLink), _StoredLink())
+    return link if 0 <= link.pid < 1 << 31 else link._replace(pid=0)
 
 
 def find_ancestor_agent(pid: int) -> tuple[int, str]:
@@ -215,21 +213,14 @@ def find_ancestor_agent(pid: int) -> tuple[int, str]:
     return 0, catalog.DEFAULT.session_variable
 
 
-def _has_process_exited(home: CommHome, stored: Mapping[str, object]) -> bool:
-    pid, start = stored.get("pid"), stored.get("start")
-    if not isinstance(pid, int) or not 0 < pid < 1 << 31:
-        return False
-    current_start = home.procs.read_process_start_time(pid)
-    return current_start is None or (UNREADABLE_FIELD not in (current_start, start) and current_start != start)
+def _has_process_exited(home: CommHome, link: _StoredLink) -> bool:
+    start = home.procs.read_process_start_time(link.pid)
+    return start is None or (UNREADABLE_FIELD not in (start, link.start) and start != link.start)
 
 
-def _has_thread_closed(stored: Mapping[str, object]) -> bool:
+def _has_thread_closed(link: _StoredLink) -> bool:
     """Return whether the link is to a closed thread of Codex's shared server, which outlives its terminals."""
-    pid, thread = stored.get("pid"), stored.get("session")
-    if not thread or not isinstance(pid, int) or not 0 < pid < 1 << 31:
-        return False
-    is_shared = codex.SERVER.shared in processes.read_arguments_or_process_name(pid)
-    return is_shared and not _is_codex_thread_open(pid, thread)
+    return bool(link.session) and _is_shared_codex_server(link.pid) and not _is_codex_thread_open(link)
 
 
 def _format_machine_and_pid_namespace(home: CommHome) -> str:

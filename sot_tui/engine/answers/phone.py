@@ -14,7 +14,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import config, paths
-from sot_tui.base.json_file import DamagedFileError, JsonFile
+from sot_tui.base.json_file import DamagedFileError, JsonFile, stored_as
+from sot_tui.base.json_values import encode_value
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.answers.open_requests import EngineCommandRunner, OpenRequests, PendingRequestWithAgent
 from sot_tui.engine.client import EventTopic
@@ -31,7 +32,7 @@ from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
 from sot_tui.notify.phone.buttons import PushTitleAndReplyTopic
 from sot_tui.notify.phone.listener import PhoneTapListener
-from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushWithButtonsRecord
+from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushWithButtonsRecord, StoredButtons
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 if TYPE_CHECKING:
@@ -60,8 +61,8 @@ class PhoneButtonService:
         self, core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, setup: switch.PhoneAnswerSettings
     ) -> None:
         self._core, self._home, self._pusher, self._setup = core, core.home, pusher, setup
-        self._target, self._offers = pusher.sender.target, PushedButtonRegistry({})
-        self._path = f"{paths.tui_state_folder(core.environ)}/buttons.json"
+        self._target, self._offers = pusher.sender.target, PushedButtonRegistry(StoredButtons())
+        self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/buttons.json")
         self._changed, self._tapped = asyncio.Event(), asyncio.Event()
         self._taps: dict[str, str] = {}
         self._requests = OpenRequests(core, run_command)
@@ -73,8 +74,8 @@ class PhoneButtonService:
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Send agents' requests to the phone and handle button taps, until the phone settings change."""
         with suppress(FileNotFoundError, DamagedFileError):
-            saved = await self._core.run_in_thread("desk", lambda: JsonFile(self._home.disk, self._path).read(dict))
-            self._offers = PushedButtonRegistry(saved if saved.get("switch") == self._setup.trial else {})
+            saved = await self._core.run_in_thread("desk", partial(self._file.read, stored_as(StoredButtons)))
+            self._offers = PushedButtonRegistry(saved if saved.switch == self._setup.trial else StoredButtons())
         self._missed = {
             offer.need for offer in self._offers.all if not offer.used
         } | self._offers.get_requests_awaiting_confirmation()
@@ -102,8 +103,8 @@ class PhoneButtonService:
             await cancel_and_wait(*tasks)
 
     async def _save_offered_buttons(self) -> None:
-        fields = {**self._offers.to_json(), "switch": self._setup.trial}
-        await self._core.run_in_thread("desk", partial(JsonFile(self._home.disk, self._path).write, fields))
+        fields = encode_value(self._offers.to_stored(self._setup.trial))
+        await self._core.run_in_thread("desk", partial(self._file.write, fields, stored_as(StoredButtons)))
 
     # Pending requests
 
@@ -296,7 +297,7 @@ class PhoneButtonService:
             return
         waiting = self._collect_pending_requests()
         if not offer.need:
-            offer.taps.append(message_id)
+            offer.taps += (message_id,)
             self._offers.mark_button_tap_handled(offer, TEST_TAP_MESSAGE)
         elif reason := self._offers.accept_button_tap(offer, message_id, waiting, self._home.clock.now()):
             core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", good=False))

@@ -99,14 +99,8 @@ def decode_saved_screen(fields: Mapping[str, Any]) -> ScreenSnapshot:
 
 def read_last_screen(disk: Disk, folder: str) -> ScreenSnapshot | None:
     """Return the last screen of the agent run in `folder`, or None if none was saved. Raises UnreadableError."""
-    path = f"{folder}/{FILE}"
+    file = json_file.JsonFile(disk, f"{folder}/{FILE}", LIMIT)
     try:
-        fields = capsule_protocol.decode_line(disk.read_with_size_limit(path, LIMIT))
-        json_file.require_supported_format(fields)
-        return decode_saved_screen(fields)
-    except FileNotFoundError:
-        return None
-    except OSError as error:
-        raise UnreadableError(f"{path} could not be read: {error.strerror}") from error
-    except (LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
-        raise UnreadableError(f"{path} is damaged: {error}") from error
+        return file.read_or_default_only_if_missing(decode_saved_screen, None)
+    except MalformedCapsuleMessage as error:
+        raise UnreadableError(f"{file.path} is damaged: {error}") from error

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.sessions.session import Session
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value
-from sot_tui.engine.rows.run_folder import run_folder_path
+from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.json_values import encode_value
+from sot_tui.engine.rows.run_folder import SESSION_FILE, run_folder_path
 
 if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
@@ -18,7 +17,7 @@ REASON = "its task is finished"
 
 
 def _open_file(disk: Disk, row_folder: str, run: str) -> JsonFile:
-    return JsonFile(disk, f"{run_folder_path(row_folder, run)}/session.json")
+    return JsonFile(disk, f"{run_folder_path(row_folder, run)}/{SESSION_FILE}")
 
 
 def write(disk: Disk, row_folder: str, run: str, session: Session) -> None:
@@ -28,4 +27,4 @@ def write(disk: Disk, row_folder: str, run: str, session: Session) -> None:
 
 def read(disk: Disk, row_folder: str, run: str) -> Session | None:
     """Without a readable file, the agent is listed as ended."""
-    return _open_file(disk, row_folder, run).read_or_default(partial(decode_stored, Session), None)
+    return _open_file(disk, row_folder, run).read_or_default(stored_as(Session), None)

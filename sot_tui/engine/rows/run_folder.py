@@ -42,9 +42,10 @@ PAUSE_SECS = 10.0
 _SEGMENT_BYTES = RUN_LIMIT_BYTES // 2 - (1 << 19)
 """The size at which a recording file is rotated. The margin fits one fully escaped read of agent output."""
 _CAST, _PREVIOUS_CAST, _RECORD, _LOCK, _REPORTED = "run.cast", "run.before.cast", "run.json", "writer.lock", "told"
+SESSION_FILE = "session.json"
 _POINTER = "drawer.voyage"
 _TEMP_SUFFIX = ".draft"
-_ATOMIC_FILES = (_RECORD, last_screen.FILE, _REPORTED)
+_ATOMIC_FILES = (_RECORD, last_screen.FILE, _REPORTED, SESSION_FILE)
 """Files that are replaced atomically through a temp file."""
 _OWN_FILES = frozenset({_CAST, _PREVIOUS_CAST, _LOCK, *_ATOMIC_FILES, *(name + _TEMP_SUFFIX for name in _ATOMIC_FILES)})
 _RECORD_LIMIT = 1 << 20
@@ -128,9 +129,8 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 
 def read_run_record(disk: Disk, row: str, run: str) -> AgentRunRecord | None:
     """Return an agent run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
-    return json_file.JsonFile(
-        disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT
-    ).read_or_default_only_if_missing(lambda fields: decode_stored(AgentRunRecord, fields), None)
+    file = json_file.JsonFile(disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT)
+    return file.read_or_default_only_if_missing(lambda fields: decode_stored(AgentRunRecord, fields), None)
 
 
 def mark_agent_exit_reported(disk: Disk, row: str, ended: AgentRunRecord) -> bool:

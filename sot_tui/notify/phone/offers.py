@@ -8,8 +8,8 @@ restart then repeat no push or answer.
 from __future__ import annotations
 
 import secrets
-from dataclasses import asdict, dataclass, field
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.notify.phone.switch import hash_secret
 
@@ -44,7 +44,7 @@ class PushWithButtonsRecord:
     """Whether it was delivered and not yet tapped, so that its need is not pushed again."""
     used: bool = False
     under_way: bool = False
-    taps: list[str] = field(default_factory=list)
+    taps: tuple[str, ...] = ()
     sequence: str = ""
     """ntfy's sequence id of the push, kept while the push may still be on the phone."""
     tag: int = 0
@@ -55,23 +55,27 @@ class PushWithButtonsRecord:
     """Whether this is a confirmation push."""
 
 
-class PushedButtonRegistry:
-    """The record of pushes with answer buttons. Damaged saved data is discarded, which only disables old buttons."""
+class StoredButtons(NamedTuple):
+    """The contents of `buttons.json`. If it is damaged, only the old buttons stop working."""
 
-    def __init__(self, saved: Any) -> None:
-        try:
-            self.all = [PushWithButtonsRecord(**fields) for fields in saved["offers"]]
-            self.notes = [(str(title), str(note)) for title, note in saved["notes"]]
-            """Feedback about taps that has yet to be pushed to the user."""
-        except (KeyError, TypeError, ValueError):
-            self.all, self.notes = [], []
+    offers: tuple[PushWithButtonsRecord, ...] = ()
+    notes: tuple[tuple[str, str], ...] = ()
+    switch: str = ""
+    """The `trial` of the phone settings under which they were sent."""
+
+
+class PushedButtonRegistry:
+    """The record of pushes with answer buttons."""
+
+    def __init__(self, saved: StoredButtons) -> None:
+        self.all, self.notes = list(saved.offers), list(saved.notes)
+        """The notes are feedback about taps that has yet to be pushed to the user."""
         for offer in self.all:
             if offer.under_way:
                 self.mark_button_tap_handled(offer, INTERRUPTED)
 
-    def to_json(self) -> dict[str, object]:
-        """Return a copy of the recorded pushes as JSON data."""
-        return {"offers": [asdict(offer) for offer in self.all], "notes": list(self.notes)}
+    def to_stored(self, switch: str) -> StoredButtons:
+        return StoredButtons(tuple(self.all), tuple(self.notes), switch)
 
     def get_already_pushed_request_keys(self) -> set[str]:
         """Return the keys of the agent requests that already have an active push and must not be pushed again."""
@@ -146,7 +150,7 @@ class PushedButtonRegistry:
         """
         is_fresh = abs(now - offer.made) <= BUTTON_TTL_SECS
         reason = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
-        offer.taps.append(message_id)
+        offer.taps += (message_id,)
         for related in [offer] if reason else [related for related in self.all if related.need == offer.need]:
             related.used, related.stands = True, False
             related.awaits_confirmation &= bool(reason)

@@ -6,7 +6,7 @@ from hashlib import sha256
 from urllib.parse import urlsplit
 
 from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -61,9 +61,6 @@ def read_phone_answer_settings(
     home: CommHome, environ: Mapping[str, str], pushes: PushTarget | None
 ) -> PhoneAnswerSettings | None:
     """Return the stored settings if phone answers are enabled for this topic. An unreadable file means disabled."""
-    match JsonFile(home.disk, get_phone_answer_settings_path(environ)).read_fields_or_empty():
-        case {"pushes": str(of), "topic": str(topic), "trial": str(trial), "share_login": bool(share_login)}:
-            return (
-                PhoneAnswerSettings(of, topic, trial, share_login) if pushes and of == hash_secret(pushes.url) else None
-            )
-    return None
+    file = JsonFile(home.disk, get_phone_answer_settings_path(environ))
+    stored = file.read_or_default(stored_as(PhoneAnswerSettings), None)
+    return stored if stored and pushes and stored.pushes == hash_secret(pushes.url) else None

@@ -21,11 +21,11 @@ from sot_tui.work.review.values import ReviewComment, ReviewedVersion
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-    from typing import Any
+    from typing import TypeVar
+
+    T = TypeVar("T")
 
 MAX_VIEWED_MARKS = 10_000
-_NEWER_FIELDS = {"author": "", "severity": "", "edited": False, "blob": ""}
-"""The fields that comments of earlier releases lack."""
 _SEEN, _VIEWED, _WORKTREE = "seen.json", "viewed.json", "worktree.json"
 
 
@@ -42,10 +42,10 @@ class _WorktreeIdentity(NamedTuple):
     It records the modification time of a file that git writes only when it creates a worktree.
     """
 
-    folder: str = ""
-    marker: str = ""
+    folder: str
+    marker: str
     """The path of that file. Empty if the folder was already gone."""
-    modified_ns: str = ""
+    modified_ns: str
 
     def is_outdated(self) -> bool:
         """Return whether the worktree is known to have been removed. False if it is only unreadable or unmounted."""
@@ -68,7 +68,7 @@ def list_reviews_of_removed_worktrees(environ: Mapping[str, str]) -> list[Review
     """Return the stored reviews whose worktree no longer exists. Runs no git. May raise OSError."""
     root = reviews_folder(environ)
     names = os.listdir(root) if os.path.isdir(root) else []
-    stamps = (_read_json_as_named_tuple(f"{root}/{name}/{_WORKTREE}", _WorktreeIdentity()) for name in names)
+    stamps = (_read_record(f"{root}/{name}/{_WORKTREE}", _WorktreeIdentity) for name in names)
     reviews = (ReviewStore(environ, stamp.folder) for stamp in stamps if stamp)
     return [review for review in reviews if review.is_worktree_removed()]
 
@@ -82,20 +82,18 @@ class ReviewStore:
 
     def is_worktree_removed(self) -> bool:
         """Return whether the reviewed worktree is gone, even if another has been created at its path."""
-        stamp: _WorktreeIdentity | None = _read_json_as_named_tuple(
-            f"{self._review_folder}/{_WORKTREE}", _WorktreeIdentity()
-        )
+        stamp = _read_record(f"{self._review_folder}/{_WORKTREE}", _WorktreeIdentity)
         return stamp is not None and stamp.is_outdated()
 
     def load_comments(self) -> StoredComments:
-        by_name = {
-            name: _read_json_as_named_tuple(f"{self._review_folder}/{name}", ReviewComment())
-            for name in self._list_comment_files()
-        }
-        return StoredComments(
-            tuple(comment._replace(id=name.removesuffix(".json")) for name, comment in by_name.items() if comment),
-            tuple(f"{self._review_folder}/{name}" for name, comment in by_name.items() if not comment),
-        )
+        comments, damaged_paths = [], []
+        for name in self._list_comment_files():
+            comment = _read_record(path := f"{self._review_folder}/{name}", ReviewComment)
+            if comment and comment.text:  # one without text is never stored
+                comments.append(comment._replace(id=name.removesuffix(".json")))
+            else:
+                damaged_paths.append(path)
+        return StoredComments(tuple(comments), tuple(damaged_paths))
 
     def count_unsent_comments(self) -> int:
         """Return the number of readable comments on the current worktree that have not been sent."""
@@ -134,7 +132,7 @@ class ReviewStore:
             self._remove_review_file(f"{comment.id}.json")
 
     def load_last_reviewed_version(self) -> ReviewedVersion:
-        return _read_json_as_named_tuple(f"{self._review_folder}/{_SEEN}", ReviewedVersion()) or ReviewedVersion()
+        return _read_record(f"{self._review_folder}/{_SEEN}", ReviewedVersion) or ReviewedVersion()
 
     def save_last_reviewed_version(self, version: ReviewedVersion) -> None:
         """Record what the user has looked at, so that the next review can show only what is new."""
@@ -179,7 +177,7 @@ class ReviewStore:
         Returns None if the worktree is unreadable.
         """
         if not os.path.lexists(self.folder):
-            return _WorktreeIdentity(self.folder)
+            return _WorktreeIdentity(self.folder, "", "")
         git_folder = git.find_git_folder(self.folder)
         for name in ("commondir", "description") if git_folder else ():  # of a linked worktree, and of a main one
             with suppress(OSError):
@@ -189,12 +187,5 @@ class ReviewStore:
         return None
 
 
-def _read_json_as_named_tuple(path: str, empty: Any) -> Any:
-    """Read a JSON file into a named tuple of the same type as `empty`.
-
-    Returns None if the file is missing, unreadable or malformed.
-    """
-    fields = _NEWER_FIELDS | JsonFile(Disk(), path).read_fields_or_empty()
-    if all(type(fields.get(key)) is type(value) for key, value in empty._asdict().items()):
-        return type(empty)(*(fields[key] for key in empty._fields))
-    return None
+def _read_record(path: str, kind: type[T]) -> T | None:
+    return JsonFile(Disk(), path).read_or_default(stored_as(kind), None)

@@ -6,6 +6,7 @@ from collections import Counter
 
 import pytest
 
+from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.notify.phone import offers
 from sot_tui.notify.phone.switch import hash_secret
 
@@ -14,16 +15,16 @@ pytestmark = pytest.mark.daemon
 
 class World:
     def __init__(self, seed):
-        self.random, self.now, self.book = random.Random(seed), 0, offers.PushedButtonRegistry({})
+        self.random, self.now, self.book = random.Random(seed), 0, offers.PushedButtonRegistry(offers.StoredButtons())
         self.waiting, self.pushes, self.topic = set(), [], []
         self.given, self.expected, self.judged, self.spent = [], [], 0, set()
         self.save()
 
     def save(self):
-        self.disk = json.dumps(self.book.to_json())
+        self.disk = json.dumps(encode_value(self.book.to_stored("")))
 
     def restart(self):
-        self.book = offers.PushedButtonRegistry(json.loads(self.disk))
+        self.book = offers.PushedButtonRegistry(decode_stored(offers.StoredButtons, json.loads(self.disk)))
 
     def ask(self):
         self.waiting.add(self.random.choice("abc"))  # the same need may come back, as after a refusal

@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.agents.sessions.session import Session
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.rows import run_folder
+from sot_tui.engine.rows import last_session, run_folder
 from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter, TerminalAlreadyRunning
 from tests.protocol.faults.disks import FailingDisk, record_steps
 from tests.support.fake_system import JumpingClock
@@ -222,6 +223,7 @@ def closed(one: RunFolderWriter) -> RunFolderWriter:
 def test_prune_when_there_are_many_runs_then_the_newest_five_stay(row: str) -> None:
     for run in RUNS[:7]:
         closed(made(row, run)).create_recorder(JumpingClock(), 80, 24).record_output(b"x")
+    last_session.write(Disk(), row, RUNS[0], Session("claude", "s"))
     made(row, RUNS[7]).prune_old_runs()
     assert kept(row) == RUNS[3:8]
 
