@@ -174,13 +174,23 @@ def _flag_worktree_if_locked_or_missing(tree: Worktree) -> Worktree:
 
 def find_git_folder(path: str) -> str:
     """Return a worktree's own git folder, or "" if git fails."""
+    if own := _find_usual_git_folder(path):
+        return own
     result = run(path, "rev-parse", "--absolute-git-dir")
     return os.fsdecode(result.out.removesuffix(b"\n")) if result.ok else ""
 
 
 def find_common_git_folder(path: str) -> str:
     """Return the git folder that all worktrees of a repository share. Raises RefusedError if git fails."""
+    if (own := _find_usual_git_folder(path)) and not os.path.exists(f"{own}/commondir"):
+        return own
     return os.path.realpath(os.path.join(path, read_output(path, "rev-parse", "--git-common-dir")))
+
+
+def _find_usual_git_folder(top: str) -> str:
+    """Return the git folder that `top/.git` is or names, or "". This saves a process."""
+    own = worktrees.read_gitdir_from_dot_git_file(top) or f"{top}/.git"
+    return os.path.realpath(own) if os.path.isfile(f"{own}/HEAD") else ""
 
 
 def count_files_hidden_from_status(path: str) -> int | None:

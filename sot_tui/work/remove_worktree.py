@@ -48,10 +48,10 @@ NO_CONSENT = RemovalConsent()
 
 
 def read_worktree_state_for_removal(
-    repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
+    repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = "", *, as_merged: bool = False
 ) -> WorktreeState:
     """Read a worktree's state, including the ignored files that removing it would lose."""
-    state = worktree_state.read_worktree_state(repo, tree, sessions, now, base)
+    state = worktree_state.read_worktree_state(repo, tree, sessions, now, base, as_merged=as_merged)
     try:
         if state.changes and state.changes.untracked and not disposable.split_untracked_files(tree.path)[0]:
             state = state._replace(changes=state.changes._replace(untracked=0))

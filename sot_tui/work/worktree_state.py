@@ -27,11 +27,12 @@ def find_base_branch(repo: Repository, tree: Worktree) -> base_branch.BaseBranch
 
 
 def read_worktree_state(
-    repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
+    repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = "", *, as_merged: bool = False
 ) -> WorktreeState:
     """Read the state of a linked worktree, compared with the branch `base` or by default with its own base.
 
-    `sessions` is None if the registry is unreadable, which is reported as an error.
+    `sessions` is None if the registry is unreadable, which is reported as an error. `as_merged` assumes that the base
+    has all of its commits.
     """
     errors: list[str] = [] if sessions is not None else ["the registry could not be read"]
     handles = () if sessions is None else worktrees.list_handles_registered_in_folder(sessions, tree.path)
@@ -50,15 +51,18 @@ def read_worktree_state(
     if tree.missing:
         return state._replace(error="its folder is gone")
     try:
-        git_folder = git.read_output(tree.path, "rev-parse", "--absolute-git-dir")
+        git_folder = git.find_git_folder(tree.path) or git.read_output(tree.path, "rev-parse", "--absolute-git-dir")
         state = state._replace(
             origin=base_branch.read_worktree_origin(git_folder),
             operation=worktrees.detect_git_operation_in_progress(os.listdir(git_folder)),
         )
         state = state._replace(shortname=state.shortname or _find_name_before_rename(repo, state))
         state = _add_uncommitted_counts_to_state(repo, state)
-        own = find_base_branch(repo, tree)
-        state = _add_base_comparison_to_state(state._replace(base=base or own.name or state.base), own.dropped)
+        if as_merged:
+            state = state._replace(ahead=0, unsaved=0)
+        else:
+            own = find_base_branch(repo, tree)
+            state = _add_base_comparison_to_state(state._replace(base=base or own.name or state.base), own.dropped)
     except (SotError, OSError) as error:
         errors.append(describe_error(error))
     return state._replace(error="; ".join(errors))

@@ -68,13 +68,22 @@ def test_landing_when_one_fails_then_the_rest_land_as_checked_and_its_follower_i
     assert ((project.work / "same").read_text(), project.tip("wt/b")) == ("c\n", tip)
 
 
+@pytest.mark.parametrize("flaky_runs", ["1", "1|2"])
+def test_landing_when_a_failure_does_not_repeat_then_no_task_is_blamed(project, tmp_path, flaky_runs):
+    count = f"echo >>{tmp_path}/runs; wc -l <{tmp_path}/runs"
+    project.git("config", "sot-tui.check", f"! ({count}) | grep -qwE '{flaky_runs}' || {{ echo FAILED race; exit 1; }}")
+    trees = [project.agent(name) for name in "ab"]
+    assert "second run. First: FAILED race" in land(project, "ab")
+    assert not any(tree.exists() for tree in trees)
+
+
 def test_landing_when_the_base_fails_too_then_no_agent_is_blamed(project, runs):
     for name in "abc":
         project.agent(name)
     project.commit("bad")
     before = project.snapshot()
     assert land(project, "abc", code=1).count("also fails on main alone") == 3
-    assert (project.snapshot(), len(runs())) == (before, 5)  # each failure twice, and the base
+    assert (project.snapshot(), len(runs())) == (before, 4)  # all, the first one twice, and the base
 
 
 @pytest.mark.parametrize("method", METHODS)

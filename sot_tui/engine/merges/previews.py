@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.work.merge.plan import MergePlan
 
-_PLANNING_THREADS = 4
-
 
 class AgentToMerge(NamedTuple):
     """An agent to plan a merge for. Its folder is empty if it has none on this machine."""
@@ -67,7 +65,7 @@ def preview_merges(
 
     planned: dict[AgentToMerge, MergePlan] = {}
     unplanned: list[MergePreview] = []
-    with ThreadPoolExecutor(_PLANNING_THREADS) as pool:
+    with ThreadPoolExecutor(plans.PLANNING_THREADS) as pool:
         for agent, plan in zip(agents, pool.map(get_plan_or_error, agents), strict=True):
             if isinstance(plan, str):
                 unplanned.append(_build_error_preview(agent, plan))

@@ -6,6 +6,7 @@ It needs a daemon only to stop a running agent.
 from __future__ import annotations
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from sot_tui.base import config, options, user_input
@@ -192,21 +193,31 @@ class _MergeCommand:
         found = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
         passed = self._list_passed_agents() if self._args.has_option("--passed") else []
         agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*found, *passed)}
-        merges, codes = [], [0]
-        for folder, agent in agents.items():
-            try:
-                send_task = partial(send_task_to_agent, self._home, self._caller, agent)
-                owner = pull_request.AgentBeingMerged(
-                    folder, agent.session, send_task, self._ask_user_to_confirm, self._caller.row
-                )
-                with self._relay:
-                    code = pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
-                if code is None:
-                    merges.append(self._plan_merge(agent, folder, commits=agent in passed))
+        codes, planning = [0], []
+        with ThreadPoolExecutor(plans.PLANNING_THREADS) as pool:
+            for folder, agent in agents.items():
+                if (code := self._run_pull_request_flow(agent, folder)) is None:
+                    planning.append(pool.submit(self._plan_merge, agent, folder, commits=agent in passed))
                 codes.append(code or 0)
+        merges = []
+        for planned in planning:
+            try:
+                merges.append(planned.result())
             except RefusedError as error:
                 codes.append(report_failure(f"{_PREFIX} {error.message}"))
         return merges, max(codes)
+
+    def _run_pull_request_flow(self, agent: AgentView, folder: str) -> int | None:
+        """Return the exit code, or None if the branch is to be merged locally."""
+        send_task = partial(send_task_to_agent, self._home, self._caller, agent)
+        owner = pull_request.AgentBeingMerged(
+            folder, agent.session, send_task, self._ask_user_to_confirm, self._caller.row
+        )
+        try:
+            with self._relay:
+                return pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
+        except RefusedError as error:
+            return report_failure(f"{_PREFIX} {error.message}")
 
     def _list_passed_agents(self) -> list[AgentView]:
         common = git.find_common_git_folder(identity.get_working_folder())

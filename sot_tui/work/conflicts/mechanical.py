@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, tree_edits
 from sot_tui.work.conflicts import changelog
@@ -47,7 +48,7 @@ def resolve(reader: GitReader, sides: tuple[str, str, str], by_git: MergedTree, 
     """
     paths = [path for path in dict.fromkeys((*by_git.conflicts, *changed)) if changelog.is_changelog(path)]
     paths += [path for path in by_git.conflicts if toolchains.is_lock_file(path)]
-    if not paths:
+    if not paths or sides[0] == sides[1]:
         return by_git
     listings = [_list_files(reader, tree, paths) for tree in (*sides, by_git.tree)]
     conflicts, files, locks = dict.fromkeys(by_git.conflicts), dict[str, str](), []
@@ -74,8 +75,16 @@ def resolve(reader: GitReader, sides: tuple[str, str, str], by_git: MergedTree, 
     return MergedTree(tree, () if locks else tuple(conflicts), changelogs, tuple(locks))
 
 
-def read_blob(reader: GitReader, blob: str) -> str:
-    return os.fsdecode(reader.read_output_bytes("cat-file", "blob", blob)) if blob else ""
+def read_blobs(reader: GitReader, blobs: Sequence[str]) -> list[str]:
+    """Return the text of each blob, and "" for an empty name. Raises UnreadableError."""
+    rest, texts = reader.read_output_bytes("cat-file", "--batch", stdin="\n".join(filter(None, blobs)).encode()), []
+    for blob in blobs:
+        header, _, rest = rest.partition(b"\n") if blob else (b"0", b"", b"\n" + rest)
+        if not (size := header.rpartition(b" ")[2]).isdigit():
+            raise UnreadableError(f"git does not have the file {blob}")
+        texts.append(os.fsdecode(rest[: int(size)]))
+        rest = rest[int(size) + 1 :]
+    return texts
 
 
 def _list_files(reader: GitReader, tree: str, paths: Sequence[str]) -> dict[str, str]:
@@ -93,10 +102,10 @@ def _leave_out_attributed_files(reader: GitReader, paths: Sequence[str]) -> list
 
 def _merge_changelog(reader: GitReader, base: str, ours: str, theirs: str, by_git: str) -> str:
     """Return the blob of the merged changelog, or "" if it conflicts."""
-    texts = [read_blob(reader, blob) for blob in (base, ours, theirs)]
+    *texts, text_by_git = read_blobs(reader, (base, ours, theirs, by_git))
     if any("\0" in text for text in texts):
         return by_git
-    merged = changelog.merge_changelog(texts[0], texts[1], texts[2], read_blob(reader, by_git) if by_git else None)
+    merged = changelog.merge_changelog(texts[0], texts[1], texts[2], text_by_git if by_git else None)
     if merged is None:
         return ""
     return reader.read_output_bytes("hash-object", "-w", "--stdin", stdin=os.fsencode(merged)).decode().strip()

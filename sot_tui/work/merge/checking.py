@@ -78,7 +78,8 @@ class ScratchCommands:
         if (outcome := self._run_setup()).failure:
             raise self._explain_failure(_SETUP, outcome, base)
 
-    def check(self, base: tuple[str, str] | None) -> PassEvidence:
+    def check(self, base: tuple[str, str] | None, *, once: bool) -> PassEvidence:
+        """Run the check, and after a failure once more, unless `once`."""
         self._context.begin_stage(MergeStage.CHECK)
         self._refuse_foreign_code()
         copied = disposable.read_record(self._scratch.working_copy.git_folder)
@@ -89,7 +90,7 @@ class ScratchCommands:
         if not outcome.failure:
             return PassEvidence("", warning, count_skipped_tests(outcome.lines))
         may_be_flaky = outcome.code not in {0, _COMMAND_NOT_FOUND}
-        if not may_be_flaky or self._run_afresh(MergeStage.RERUN, commit, _CHECK):
+        if once or not may_be_flaky or self._run_afresh(MergeStage.RERUN, commit, _CHECK):
             raise self._explain_failure(_CHECK, outcome, base)
         return PassEvidence(
             pick_failure_line(outcome.lines) or f"It {outcome.failure}", warning, count_skipped_tests(outcome.lines)

@@ -62,12 +62,16 @@ def find_reason_to_keep_worktree(
     if all(tree.path != other.path for other in repo.linked):
         return "it is the project's main folder"
     sessions = registry.read_registry(home)
+    known = None if isinstance(sessions, registry.RegistryReadFailed) else sessions
+    as_merged = (
+        ending is not None or git.run(tree.path, "merge-base", "--is-ancestor", "HEAD", git.to_full_ref_name(target)).ok
+    )
     state = remove_worktree.read_worktree_state_for_removal(
-        repo, tree, None if isinstance(sessions, registry.RegistryReadFailed) else sessions, home.clock.now(), target
+        repo, tree, known, home.clock.now(), target, as_merged=as_merged
     )
     if ending is not None:
         handles = {item.handle for item in ending}
-        state = state._replace(unsaved=0, live=tuple(item for item in state.live if item not in handles))
+        state = state._replace(live=tuple(item for item in state.live if item not in handles))
     if committed and state.changes:
         state = state._replace(changes=state.changes._replace(changed=0, untracked=0))
     cwd = "/"

@@ -11,6 +11,7 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.branches import landed, stacked
+from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.merge import locking, moving, passed_trees, plan as plans, steps, uncommitted, wording
 from sot_tui.work.merge.build import BuiltMergeCommit
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
@@ -194,6 +195,8 @@ class _Landing:
             for position in range(next_position, len(self._tasks)):
                 chain.extend(self._try_building(position, chain, start))
             culprit = find_first_failure(good, len(chain), lambda count: self._passes(chain[:count]))
+            while culprit is not None and self._passes(chain[: culprit + 1], before_blaming=True):
+                culprit = find_first_failure(culprit + 1, len(chain), lambda count: self._passes(chain[:count]))
             self._is_halving = False
             if culprit is None:
                 return chain
@@ -262,21 +265,25 @@ class _Landing:
         is_first = not self._has_tried_base and not any(task.changes_target for task in earlier)
         return (plan.target, plan.commits.start) if is_first else None
 
-    def _passes(self, chain: list[BuiltTask]) -> bool:
+    def _passes(self, chain: list[BuiltTask], *, before_blaming: bool = False) -> bool:
+        """Check the tasks together. Among several, only the failure that blames one gets a second run."""
         if not (changing := [task for task in chain if task.changes_target]):
             return True
         _, plan, options, (commit, tree, *_), _ = changing[-1]
         if not (options.check and plan.settings.check) or passed_trees.has_passed(plan, tree):
             return True
-        if tree not in self._check_errors:
-            base = self._get_base_to_try(changing[:-1], plan)
-            if len(self._tasks) > 1:
-                count = len(changing)
-                self._context.on_output(f"\nChecking {count} task{'s together' if count > 1 else ''}\n".encode())
+        is_alone = len(self._tasks) == 1
+        if tree not in self._check_errors or (before_blaming and not is_alone):
+            base = self._get_base_to_try(changing[:-1], plan) if is_alone or before_blaming else None
+            if not is_alone:
+                tasks = f"{len(changing)} task{'s together' if changing[1:] else ''}"
+                self._context.on_output(f"\nChecking {tasks}{' once more' * before_blaming}\n".encode())
             try:
                 self._has_run_check = True
-                self._first_failure = self._bench.check(plan, commit, tree, base).first_failure or self._first_failure
-                self._check_errors[tree] = None
+                failure = self._bench.check(plan, commit, tree, base, once=not is_alone).first_failure
+                if earlier := self._check_errors.get(tree):
+                    failure = pick_failure_line(earlier.result.output) or earlier.message
+                self._first_failure, self._check_errors[tree] = failure or self._first_failure, None
             except MergeStoppedError as stopped:
                 reason = stopped.result.failure
                 if reason is MergeFailureReason.CANCELLED or (base and reason is MergeFailureReason.PROJECT):

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
 MERGE, SQUASH, REBASE, PULL_REQUEST = "merge", "squash", "rebase", "pr"
 METHODS = (MERGE, SQUASH, REBASE, PULL_REQUEST)
+PLANNING_THREADS = 4
 _MAX_TARGETS = 200
 _FALSE_WORDS = frozenset({"false", "no", "off", "0"})
 

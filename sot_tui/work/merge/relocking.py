@@ -35,7 +35,7 @@ def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, metho
     scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree)
     scratch.add_ignored_files_and_submodules()  # such as an .npmrc
     for lock in plan.result.lock_files:
-        base, ours, theirs = (mechanical.read_blob(reader, blob) for blob in lock.versions)
+        base, ours, theirs = mechanical.read_blobs(reader, lock.versions)
         folder = os.path.dirname(path := f"{scratch.path}/{lock.path}")
         argv, environ = prepare_command(lock.command, scratch.command_environ, folder)
         code, output = 0, list[str]()

@@ -89,7 +89,9 @@ class Workbench:
         self._context.begin_stage(MergeStage.BUILDING)
         self._set_up_tree = plan.result.tree
 
-    def check(self, plan: MergePlan, commit: str, tree: str, base: tuple[str, str] | None) -> PassEvidence:
+    def check(
+        self, plan: MergePlan, commit: str, tree: str, base: tuple[str, str] | None, *, once: bool = False
+    ) -> PassEvidence:
         """Run the set-up and the check on a commit, which a failure blames on `plan`."""
         began = self._context.home.clock.monotonic()
         try:
@@ -103,7 +105,7 @@ class Workbench:
             scratch.plan = plan
             if self._set_up_tree != tree:
                 commands.set_up(base)
-            evidence = commands.check(base)
+            evidence = commands.check(base, once=once)
         finally:
             self._close()  # the check may have changed anything there
         passed_trees.record_duration(plan, self._context.home.clock.monotonic() - began)
