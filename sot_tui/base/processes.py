@@ -183,6 +183,15 @@ def list_listening_ports(pid: int) -> list[int]:
     return _query_process_backend(pid, lambda backend: backend.list_listening_ports(pid), None) or []
 
 
+def find_port_of_family(pid: int, max_processes: int = 64) -> int:
+    """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
+    family, ports = [pid], []
+    for _, member in zip(range(max_processes), family, strict=False):
+        family.extend(list_children(member))
+        ports += list_listening_ports(member)
+    return min(ports, default=0)
+
+
 def has_file_open(pid: int, path: str) -> bool | UnknownProcessInfo:
     return _query_process_backend(pid, lambda backend: backend.has_file_open(pid, path), False)
 

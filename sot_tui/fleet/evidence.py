@@ -21,6 +21,7 @@ from sot_tui.agents.report import (
     IDLE,
     NO_REPORT,
     REPORT,
+    SERVER,
     SETTING_UP,
     WORKING,
     BackgroundTask,
@@ -112,7 +113,7 @@ class AgentStateInputs(NamedTuple):
         In order of preference: what the agent reported to its terminal, its session file, what its screen shows.
         """
         if self.report.state or self.report.parts:
-            return _with_background_task_ports(self.report, self.session_report)
+            return _with_background_commands(self.report, self.session_report)
         return self.session_report if self.session_report.state else self.screen
 
 
@@ -360,12 +361,14 @@ def active_background_tasks(report: StatusReport, moment: Moment) -> list[Backgr
     ]
 
 
-def _with_background_task_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
+def _with_background_commands(report: StatusReport, session_report: StatusReport) -> StatusReport:
     """Return `report` with the ports that the agent's background commands listen on, copied from `session_report`.
 
     The ports are assigned to the longest-running commands. This is a guess, because `report` has no process ids to
-    match them by.
+    match them by. Codex's commands are known only to its server, and are copied whole.
     """
+    if session_report.source == SERVER and not report.parts:
+        return report._replace(parts=session_report.parts)
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
         return report

@@ -64,7 +64,6 @@ _MENU_SECS = 5.0
 """A dialog that opens this soon after a slash command, the start or the end of a turn is attributed to that event."""
 _SOON_SECS, _LATER_SECS = 1.5, 60.0
 """Seconds between two inspections while a command may still open a port, and afterwards."""
-_MAX_PROCESSES = 64
 _EVALUATED = r"(?s).*&& eval ('(?:[^']|'\"'\"')*'|\S+)"
 """Claude Code wraps each command in a shell script that ends like this. Its hooks and MCP servers look different."""
 
@@ -314,7 +313,7 @@ class BackgroundCommandFinder:
                     command,
                     first_seen.get(str(child), turn_ended),
                     True,
-                    _find_listening_port(child),
+                    processes.find_port_of_family(child),
                 )
                 for child in processes.list_children(pid)
                 if (command := _read_shell_command_of_process(child))
@@ -328,12 +327,3 @@ class BackgroundCommandFinder:
 def _read_shell_command_of_process(pid: int) -> str:
     match = re.match(_EVALUATED, " ".join(processes.read_arguments_or_process_name(pid)[1:]))
     return wording.to_one_line(match[1].strip("'").replace("'\"'\"'", "'"), wording.TITLE_CHARS) if match else ""
-
-
-def _find_listening_port(pid: int) -> int:
-    """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
-    family, ports = [pid], []
-    for member in islice(family, _MAX_PROCESSES):
-        family.extend(processes.list_children(member))
-        ports += processes.list_listening_ports(member)
-    return min(ports, default=0)

@@ -1,7 +1,7 @@
 """Connects to a Codex server as an extra client, to list its threads (conversations) and their pending requests.
 
 A server is either shared by all Codex sessions or private to one terminal. Any client can make it run arbitrary
-commands, so sot-tui limits itself to the calls in this module. They list and read threads, answer
+commands, so sot-tui limits itself to the calls in this module. They list and read threads and their commands, answer
 an open request, queue a notification, start a turn with the user's prompt, and stop one.
 
 This client subscribes to a thread only while the thread waits for the user, because Codex never closes a thread that
@@ -17,9 +17,18 @@ from sot_tui.agents import codex
 from sot_tui.agents.adapters.server import ServerRequest, ServerTurn, parse_slash_command
 from sot_tui.agents.doors import file_edits, server_forms
 from sot_tui.agents.doors.request_form import ReplyToAgentRequest, list_or_empty
-from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, StatusReport
-from sot_tui.agents.sessions.session import BY_SERVER, Session, get_nested_text, get_nested_value, parse_timestamp
+from sot_tui.agents.report import BLOCKED, ERROR, IDLE, PARTS_LIMIT, SERVER, WORKING, BackgroundTask, StatusReport
+from sot_tui.agents.sessions.session import (
+    BY_SERVER,
+    Session,
+    get_nested_text,
+    get_nested_value,
+    parse_pid,
+    parse_timestamp,
+)
 from sot_tui.agents.sessions.websocket import WebSocket
+from sot_tui.agents.transcripts.summaries import wording
+from sot_tui.base import processes
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -34,6 +43,8 @@ VERB_TIMEOUT_SECS, ENGINE_TIMEOUT_SECS = 1.0, 4.0
 """The total server timeout per scan, for a verb and for the engine, which loses its pending requests on a timeout."""
 
 _SEARCHED_TURNS = 10
+_COMMANDS_SECS = 10.0
+"""How often a thread's left-over commands are listed again. Their end is announced only to subscribers."""
 _REPORTED_METHODS = frozenset({"initialize", "thread/loaded/list", "thread/read", "thread/resume", "thread/queue/add"})
 _CLOSED_THREAD = r"thread not (?:loaded|found)|no rollout found"
 _STATES = {"idle": IDLE, "active": WORKING, "systemError": ERROR}
@@ -53,7 +64,7 @@ class CodexClient:
         self._subscribed: dict[str, Any] = {}
         self._threads: dict[str, Session] = {}
         self._changed: set[str] = set()
-        self._last_id = 0
+        self._last_id, self._commands_due = 0, 0.0
         self.errors: dict[tuple[str, object], str] = {}
         """The server's errors that no caller was told of, by method and thread, until that call succeeds."""
 
@@ -75,6 +86,9 @@ class CodexClient:
     def list_sessions(self, *, track_requests: bool = False) -> list[Session]:
         """Return the server's current sessions. With `track_requests`, also collect their pending requests."""
         self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
+        if self._clock.monotonic() >= self._commands_due:
+            self._commands_due = self._clock.monotonic() + _COMMANDS_SECS
+            self._changed.update(name for name, session in self._threads.items() if session.report.parts)
         while self._changed or self._new_requests:
             if not self._changed:
                 self._build_form_for_server_request(next(iter(self._new_requests)))
@@ -86,7 +100,8 @@ class CodexClient:
                 since = previous.report.since if previous.report.state == current.report.state else self._clock.now()
                 current = current._replace(report=current.report._replace(since=since))
             if current is not None:
-                self._threads[thread_id] = current
+                parts = self._fetch_commands(thread_id) if current.report.state == IDLE else ()
+                self._threads[thread_id] = current._replace(report=current.report._replace(parts=parts))
             if track_requests:
                 self._update_thread_subscription(thread_id, thread)
         return list(self._threads.values())
@@ -150,6 +165,15 @@ class CodexClient:
         if any(turn.message_id == message_id for turn in self._fetch_turns(state)):
             return True
         return None if _is_thread_active(state) else False
+
+    def _fetch_commands(self, thread: str) -> tuple[BackgroundTask, ...]:
+        """List the commands that have outlived their turn. None counts as recent work, since its end starts no turn."""
+        page, parts = self._call_method_noting_error("thread/backgroundTerminals/list", threadId=thread), []
+        for item in list_or_empty(get_nested_value(page, "data"))[:PARTS_LIMIT]:
+            command = wording.to_one_line(get_nested_text(item, "command"), wording.TITLE_CHARS)
+            port = processes.find_port_of_family(pid) if (pid := parse_pid(str(get_nested_value(item, "osPid")))) else 0
+            parts.append(BackgroundTask(get_nested_text(item, "processId"), WORKING, command, 0.0, True, port))
+        return tuple(parts)
 
     def _fetch_turns(self, state: Any) -> list[ServerTurn]:
         try:

@@ -241,7 +241,10 @@ class CheckService:
                 return  # the work goes on
             elif agent.id in self._went_idle or has_finished_turn(agent, now):
                 self._restart(agent, CheckState.CHECKING)
-        if records[agent.id].check.state is CheckState.CHECKING:
+        if (record := records[agent.id]).check.state is CheckState.CHECKING:
+            end = read_turn_end(agent, record.check.turn_end)
+            if end.asks or end.hanging_command:  # its session can be a moment behind its hooks
+                records[agent.id] = record._replace(check=record.check._replace(turn_end=end))
             self._jobs.start(agent)
         if (record := records[agent.id]).check.is_final and (cost := read_cost(agent)):  # it outlasts the session
             records[agent.id] = record._replace(check=record.check._replace(cost=cost))

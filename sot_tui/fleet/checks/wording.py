@@ -59,12 +59,17 @@ def _explain_hold(check: WorkCheck) -> str:
 
 def _describe_changed_tests(check: WorkCheck) -> tuple[str, str]:
     base, files = check.evidence.base_tests, f"Changed {', '.join(check.changed_tests)}"
+    if check.held and set(check.changed_tests) <= set(check.doubts.lost_tests):
+        files = ""  # the hold names them
     if base is None:
         return "tests changed", files
     if not base.failure:
-        return "tests changed", f"{files}; the base's tests still pass"
+        return "tests changed", f"{files}; the base's tests still pass" if files else "The base's tests still pass"
     count = f"{base.total} test{'s' * (base.total > 1)}" if base.total else "tests"
-    return f"{count} changed", f"The base's tests now fail: {', '.join(base.names) or base.failure}. {files}"
+    return (
+        f"{count} changed",
+        f"The base's tests now fail: {', '.join(base.names) or base.failure}. {files}".removesuffix(". "),
+    )
 
 
 def explain_check(check: WorkCheck) -> str:
@@ -76,7 +81,8 @@ def explain_check(check: WorkCheck) -> str:
         skipped,
         check.evidence.warning,
     )
-    return ". ".join(filter(None, parts))
+    *earlier, last = [part for part in parts if part] or [""]
+    return "".join(f"{part}{'.' * (not part.endswith(('.', '?', '!', '…')))} " for part in earlier) + last
 
 
 def describe_check_in_full(check: WorkCheck) -> str:

@@ -438,16 +438,21 @@ class MergeDialog(YesNoDialog[bool]):
         if self._running_batch and not any(worker.group == "output" for worker in self.workers):
             self._fetch_and_show_merge_progress()
 
-    @work(group="output", exit_on_error=False)
-    async def _fetch_and_show_merge_progress(self) -> None:
-        merge = self._find_merge_in_batch(self._running_batch)
-        if merge is None:
-            return
-        if merge.state is MergeState.MERGED:
+    def refresh_from_agent_snapshot(self) -> None:
+        """Close as soon as the list says that the merge is done, or the next key would be lost here."""
+        merge = self._find_merge_in_batch(self._running_batch) if self._running_batch else None
+        if merge and merge.state is MergeState.MERGED:
             self._running_batch = ""
             self._close_with_message(CommandOutcome(good=True, sentence=merge.text))
+
+    @work(group="output", exit_on_error=False)
+    async def _fetch_and_show_merge_progress(self) -> None:
+        self.refresh_from_agent_snapshot()
+        if not self._running_batch or (merge := self._find_merge_in_batch(self._running_batch)) is None:
             return
         output = await self.window_state.client.run_command(ReadMergeOutput(merge.id))
+        if not self._running_batch:
+            return
         self._output = self._output if output.fault else output
         if merge.is_pending:
             self._busy_text = output.fault or f"{merge.text or 'Waiting for earlier merges'} …"

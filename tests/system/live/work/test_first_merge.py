@@ -89,6 +89,7 @@ def test_first_merge(user, machine, kind):
     screen.press("C-s")
     merge_when_finished()
     sees("Removed its worktree and branch")
+    screen.wait_for_text_gone("Run in background")
 
     screen.press("n")
     sees("in a new worktree")

@@ -57,6 +57,15 @@ def test_only_a_finished_task_passes_and_starts_its_follower(night, open_dashboa
     window.wait_for_text("Northpay")
 
 
+def test_codex_when_a_command_outlives_its_turn_then_only_a_server_passes(night):
+    server = "python3 -m http.server --bind 127.0.0.1 0"
+    for name, command in {"hangs": "sleep 600", "serves": server}.items():
+        night.apis[1].calls[name] = ToolCall("exec_command", {"cmd": f"sh job; {command}", "yield_time_ms": 3000})
+    night.plan_list("- hangs\n- serves", "--agent", "codex", project=night.projects["codex"])
+    expected = {"hangs": "left a command running", "serves": "passed"}
+    until(lambda: read_verdicts(night) == expected, lambda: (read_verdicts(night), night.lines()), secs=100)
+
+
 def test_night_of_every_kind_of_trouble(night, open_dashboard):
     night.allow(3)
     night.plan_list("- loops\n- loops2 hangs", "--time-limit", "1m")
