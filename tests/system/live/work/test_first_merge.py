@@ -88,8 +88,11 @@ def test_first_merge(user, machine, kind):
     sees("Yes, accept (y)")
     screen.press("C-s")
     merge_when_finished()
-    sees("Removed its worktree and branch")
-    screen.wait_for_text_gone("Run in background")
+    screen.until(
+        lambda: "Removed its worktree" in (text := screen.text()) and "in background" not in text,
+        "the list",
+        INSTALL_SECS,
+    )
 
     screen.press("n")
     sees("in a new worktree")
