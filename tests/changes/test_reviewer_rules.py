@@ -2,6 +2,8 @@
 
 import json
 import os
+import re
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -143,3 +145,24 @@ def test_reviewer_follows_the_alias_and_is_refused_behind_a_wrapper(repo):
         write(".bashrc", text)
         with pytest.raises(RefusedError, match="account is not known"):
             reviewer_start.plan_start(get_current_comm_home(), task, None, None, {}, environ)
+
+
+def test_reviewers_are_started_with_no_means_to_write_or_to_reach_outside(repo, reviewer, tmp_path):
+    def build(key, *arguments):
+        agent, schema = locate_agent(key, os.environ, arguments, str(repo)), tmp_path / "schema"
+        schema.touch()
+        start = ReviewerStart(agent, str(reviewer.folder / key), str(schema), str(tmp_path / "private"))
+        return REVIEWERS[key].build_arguments(start)
+
+    claude = build("claude", "--dangerously-skip-permissions")
+    assert {("--tools", "Read,Grep,Glob"), ("--permission-mode", "dontAsk")} <= set(pairwise(claude))
+    assert ("--strict-mcp-config" in claude, "--dangerously-skip-permissions" in claude) == (True, False)
+    assert dict(REVIEWERS["claude"].environment)["CLAUDE_CODE_DISABLE_ATTACHMENTS"] == "1"
+
+    script = reviewer.folder / "codex"
+    script.write_text(script.read_text().replace("'[]'", """'[{"name": "db"}]'"""))
+    codex = build("codex", "-c", "sandbox_mode=danger-full-access")
+    settings = dict(value.split("=", 1) for option, value in pairwise(codex) if option == "-c")
+    profile = settings[f"permissions.{settings['default_permissions']}"]
+    assert (set(re.findall(r'="(\w+)"', profile)), "sandbox_mode" in settings) == ({"read"}, False)
+    assert (settings["approval_policy"], settings["mcp_servers"]) == ("never", '{"db"={enabled=false}}')

@@ -149,3 +149,10 @@ def test_output_when_there_is_a_setup_then_it_is_that_of_the_command_shown(proje
     else:
         assert (details.command, details.output) == (shop.command, ("started", "FAILED test_tax", "1 failed"))
         assert check.summary == "FAILED test_tax"
+
+
+def test_work_when_it_deletes_a_test_then_it_has_not_passed(project, shop):
+    project.save(project.work, {"test_tax.py": "def test_tax():\n    assert tax\n"})
+    (shop.add("a", {}) / "test_tax.py").unlink()
+    check = shop.check("a").check
+    assert (check.state, check.doubts.lost_tests, check.has_passed) == (CheckState.PASSED, ("test_tax.py",), False)

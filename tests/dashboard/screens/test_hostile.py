@@ -250,6 +250,14 @@ def _says_no_markup(call: ast.Call) -> bool:
     )
 
 
+def _is_content_or_none(value: ast.expr) -> bool:
+    if isinstance(value, ast.BoolOp):
+        return all(map(_is_content_or_none, value.values))
+    if isinstance(value, ast.Call):
+        return ast.unparse(value.func) in {"Content", "show.make_sanitized_content"}
+    return ast.unparse(value) == "None"
+
+
 SCREENS = Path(screens.__file__).parent
 OUR_MARKUP = {"show.py", "status_lines.py", "radio_choice.py", "wording.py"}
 """Where markup of our own is made content; each puts foreign text in as values, or has none."""
@@ -276,7 +284,5 @@ def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path
                 if isinstance(target, ast.Attribute) and not ast.unparse(target).startswith("self._form.")
             }
             titled = named & {"border_title", "border_subtitle", "label"}
-            is_optional = isinstance(node.value, ast.BoolOp) and [*map(ast.unparse, node.value.values[1:])] == ["None"]
-            value = node.value.values[0] if is_optional else node.value
-            made = isinstance(value, ast.Call) or path.name == "wall.py"  # whose titles are tried above
+            made = _is_content_or_none(node.value) or path.name == "wall.py"  # whose titles are tried above
             assert not titled or made, "a title is a Content"

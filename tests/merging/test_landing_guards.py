@@ -1,0 +1,62 @@
+"""What was shown and checked is what lands, and an undo takes nothing from others. Real git, in this process."""
+
+import pytest
+
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.work import new_worktree
+from sot_tui.work.merge import landing, undo
+from sot_tui.work.merge.context import MergeContext, MergeFailureReason
+from sot_tui.work.merge.plan import MergeOptions, plan_merge
+
+
+def plan(project, name, **options):
+    shown = plan_merge(get_current_comm_home(), str(project.tree(name)), [])
+    return landing.MergeTask(shown, MergeOptions("merge", clean=False, **options), len(shown.commit_subjects))
+
+
+def land(*tasks):
+    """Return why each task did not land, or None."""
+    context = MergeContext(get_current_comm_home(), list, print, lambda _: None)
+    return [result.failure for result in landing.land_tasks(context, tasks)]
+
+
+def test_landing_when_one_fails_its_check_then_it_and_its_follower_stay(project):
+    project.git("config", "sot-tui.check", "test ! -e bad")
+    project.agent("a")
+    project.agent("bad")
+    new_worktree.create_worktree(str(project.work), "next", "wt/bad")
+    project.commit("next", project.tree("next"))
+    tasks = [plan(project, "a"), plan(project, "bad")]
+    follower = plan_merge(get_current_comm_home(), str(project.tree("next")), [], into="main")
+    failures = land(*tasks, landing.MergeTask(follower, tasks[0].options, 2))
+    assert failures == [None, MergeFailureReason.CHECK, MergeFailureReason.BLOCKED]
+    assert project.git("ls-files").split() == [".gitignore", "a", "one"]
+
+
+@pytest.mark.parametrize("branch", ["main", "wt/a"])
+def test_landing_when_a_branch_moves_during_the_check_then_nothing_lands(project, branch):
+    tree = project.agent("a")
+    folder = project.work if branch == "main" else tree
+    project.git("config", "sot-tui.check", f"git -C {folder} commit -q --allow-empty -m late")
+    failure = MergeFailureReason.TARGET_MOVED if branch == "main" else MergeFailureReason.BRANCH_CHANGED
+    assert land(plan(project, "a")) == [failure]
+    assert "Write a" not in project.git("log", "--format=%s", "main")
+
+
+def test_landing_when_a_file_changed_after_it_was_shown_then_it_is_not_committed(project):
+    project.write(tree := project.agent("a"), {"loose": "shown\n"})
+    task, before = plan(project, "a", commit_message="Rest"), project.refs()
+    project.write(tree, {"loose": "not shown\n"})
+    assert (land(task), project.refs()) == ([MergeFailureReason.BRANCH_CHANGED], before)
+
+
+def test_undo_when_the_landing_was_pushed_or_built_on_then_it_is_refused(project):
+    def find_blocker():
+        return undo.plan_undo(get_current_comm_home(), str(project.work), []).blocker
+
+    project.agent("a")
+    assert (land(plan(project, "a")), find_blocker()) == ([None], "")
+    project.commit("newer")
+    assert "main has newer commits" in find_blocker()
+    project.git("update-ref", "refs/remotes/origin/main", "main")
+    assert "has been pushed to origin/main" in find_blocker()

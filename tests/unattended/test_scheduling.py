@@ -1,0 +1,181 @@
+"""What the night's services decide for a given fleet. The clock is fake, and no agent is started."""
+
+import asyncio
+import os
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.agents.sessions.usage import RateLimitWindow
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import ResumeRow
+from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.core import EngineCore
+from sot_tui.engine.hand_over import is_daemon_needed_after_exit
+from sot_tui.engine.planned import recovery, resources, scheduler
+from sot_tui.engine.planned.resting import FinishedAgentStopper
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.planned.time_limits import TimeLimits
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet.checks.current import list_passed_agents
+from sot_tui.fleet.planned import readiness
+from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, StartCondition
+from sot_tui.fleet.planned.task_file import RUNNING, STARTING, WAITING, StoredTask
+from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import Fleet
+from tests.support.fake_system import JumpingClock
+from tests.support.screens.fleets import NOW
+from tests.support.screens.night import Night, find_folder
+
+ROW, AGENT = "shop-wt-tax", "row:shop-wt-tax"
+WHEN_FREE = StartCondition(IN_TURN)
+
+
+def make_task(name, when=WHEN_FREE, **fields):
+    return PlannedTask(
+        f"task:{name}", name, "/src/shop", "/src/shop", find_folder(name), name, "claude", when, **fields
+    )
+
+
+def make_scene(activity):
+    return Night([("tax", "Round tax", activity, "")])
+
+
+def make_fleet(activity, session=(), **row):
+    fleet = make_scene(activity).fleet
+    sessions = {AGENT: fleet.sessions[AGENT]._replace(**dict(session))}
+    return fleet._replace(sessions=sessions, rows={ROW: fleet.rows[ROW]._replace(**row)})
+
+
+@pytest.fixture
+async def engine(comm_home, monkeypatch):
+    """An engine's core, in which the starts of tasks and the commands are only recorded."""
+    core, started, commands = EngineCore(CommHome(str(comm_home), clock=JumpingClock(NOW)), os.environ, Fleet()), [], []
+
+    async def start(task):
+        started.append(task._task.short_name)
+
+    async def run_command(_context, command):
+        commands.append(command)
+
+    async def wait_for_queues(_dispatcher):
+        return SimpleNamespace(has_user_removed_continue=lambda _: False)
+
+    async def store(fleet, *tasks):
+        core.fleet = fleet
+        async with core.get(TaskStore):
+            await core.get(TaskStore).save(*tasks)
+
+    async def schedule(rounds=1):
+        """Run the scheduler, a minute passing after each round. Return the stage and the note of each task."""
+        ends = asyncio.Queue()
+
+        def end_round():
+            core.home.clock.advance(60)
+            ends.put_nowait(None)
+
+        service = asyncio.create_task(scheduler.TaskScheduler(core).run(end_round))
+        service.add_done_callback(ends.put_nowait)
+        for _ in range(rounds):
+            assert await ends.get() is None, service.exception()
+        await cancel_and_wait(service)
+        return [(stored.stage, stored.task.note) for stored in core.get(TaskStore).tasks.values()]
+
+    monkeypatch.setattr(scheduler, "POLL_SECS", 0.01)
+    monkeypatch.setattr(scheduler.TaskStart, "run", start)
+    monkeypatch.setattr(resources, "describe_shortage", lambda _: "")
+    monkeypatch.setattr(CommandContext, "run_command", run_command)
+    monkeypatch.setattr(PromptDispatcher, "wait_until_running", wait_for_queues)
+    monkeypatch.setattr(TerminalServices, "require_rows", lambda _: None)
+    core.get(TerminalServices).checked.set()
+    yield SimpleNamespace(core=core, store=store, schedule=schedule, started=started, commands=commands)
+    await core.close()
+
+
+async def test_tasks_when_places_are_few_then_they_start_in_order_and_not_before_their_time(engine):
+    free = int(engine.core.settings.config.values["max_working"]) - 1
+    tasks = [make_task("later", StartCondition(AT, NOW + 3600)), *(make_task(f"t{at}") for at in range(free + 1))]
+    await engine.store(make_fleet("* Working"), *map(StoredTask, tasks))
+    assert await engine.schedule() == [(WAITING, ""), *[(STARTING, "starting")] * free, (WAITING, "next")]
+    assert engine.started == [f"t{at}" for at in range(free)]
+
+
+async def test_task_when_its_account_is_at_its_limit_then_it_waits_for_the_reset(engine):
+    usage = make_fleet("+ Done").sessions[AGENT].usage._replace(windows=(RateLimitWindow(300, 100, NOW + 3600, NOW),))
+    other_account = StoredTask(make_task("b"), login="/accounts/work")
+    await engine.store(make_fleet("+ Done", {"usage": usage}), StoredTask(make_task("a")), other_account)
+    (_, note), _ = await engine.schedule()
+    assert (note.startswith("limited until"), engine.started) == (True, ["b"])
+    engine.core.home.clock.advance(3600)
+    assert (await engine.schedule())[0] == (STARTING, "starting")
+
+
+async def test_task_when_the_disk_is_nearly_full_then_only_the_user_starts_it(engine, monkeypatch):
+    monkeypatch.setattr(resources, "describe_shortage", lambda _: "the disk is nearly full")
+    await engine.store(Fleet(), StoredTask(make_task("a")), StoredTask(make_task("b", StartCondition())))
+    assert await engine.schedule() == [(WAITING, "held: the disk is nearly full"), (STARTING, "starting")]
+
+
+@pytest.mark.parametrize(
+    ("row", "restarts", "is_resumed"),
+    [
+        ({}, 0, True),
+        ({}, recovery.MAX_RESTARTS, False),
+        ({"stop_reason": "stopped at its time limit of 2h"}, 0, False),
+        ({"ended": f"it was {recovery.ENDED_BY_USER}"}, 0, False),
+    ],
+)
+async def test_task_when_a_reboot_cut_it_off_then_it_is_resumed_unless_it_was_stopped(
+    engine, row, restarts, is_resumed
+):
+    cut_off = {"phase": "ended_no_respawn", "ended": "the machine restarted", "interrupted": NOW - 300}
+    fleet = make_fleet("* Working", **cut_off | row)._replace(sessions={})
+    later = StoredTask(make_task("later", StartCondition(AT, NOW + 3600)))  # without a task, no round would follow
+    await engine.store(fleet, StoredTask(make_task("tax"), RUNNING, row=ROW, restarts=restarts), later)
+    await engine.schedule(rounds=2)
+    assert engine.commands == [ResumeRow(ROW)] * is_resumed
+
+
+@pytest.mark.parametrize(("activity", "is_due"), [("* Working", True), ("? make db", False)])
+async def test_time_limit_when_reached_then_only_working_time_has_counted(engine, activity, is_due):
+    await engine.store(make_fleet(activity), StoredTask(make_task("tax", time_limit=100), RUNNING, row=ROW))
+    limits = TimeLimits(engine.core)
+    assert [len(await limits._count(60)) for _ in range(2)] == [0, is_due]
+
+
+async def test_agent_when_it_is_unchecked_or_has_a_prompt_to_come_then_it_is_not_stopped(engine):
+    def may_stop(fleet):
+        engine.core.fleet = fleet
+        return FinishedAgentStopper(engine.core)._find_finished_agent(ROW) is not None
+
+    scene = make_scene("+ Done")
+    assert (may_stop(scene.fleet), may_stop(scene.fleet._replace(checks={}))) == (True, False)
+    scene.queue(ROW, "Now the refunds", paused=True)
+    assert not may_stop(scene.fleet)
+
+
+@pytest.mark.parametrize(
+    ("activity", "session", "has_passed"),
+    [("+ Done", {}, True), ("! Done", {}, False), ("+ Done", {"finished": NOW - 1}, False)],
+    ids=["passed", "failed", "an earlier turn passed"],
+)
+def test_work_is_offered_and_followed_only_if_its_last_turn_passed(activity, session, has_passed):
+    fleet = make_fleet(activity, session)
+    agent = get_roster(fleet).find(AGENT)
+    assert readiness.judge_predecessor(fleet, StartCondition(AFTER, 0, "tax"), agent, NOW).is_met is has_passed
+    assert list_passed_agents(fleet, agent.check.repository, NOW) == [agent] * has_passed
+
+
+def test_wait_when_it_would_close_a_circle_then_that_is_seen():
+    tasks = [make_task(name, StartCondition(AFTER, 0, other, find_folder(other))) for name, other in ("ba", "cb")]
+    fleet = Fleet(planned={task.id: task for task in tasks})
+    assert readiness.would_wait_for_itself(fleet, find_folder("a"), find_folder("c"))
+    assert not readiness.would_wait_for_itself(fleet, find_folder("c"), find_folder("a"))
+
+
+def test_dashboard_when_it_quits_with_only_a_planned_task_then_a_daemon_stays():
+    assert not is_daemon_needed_after_exit(Fleet(), NOW)
+    assert is_daemon_needed_after_exit(Fleet(planned={"task:a": make_task("a")}), NOW)
