@@ -79,7 +79,7 @@ def test_setup_when_it_is_removed_then_only_the_users_own_files_stay(shop):
 def test_dashboard_when_it_opens_the_home_then_names_machines_drafts_and_rebound_keys_work(shop):
     shop.start()
     dashboard = shop.start_in_tmux("sot-tui")
-    for text in ("Spring sale", "mill on atlas · Old mill *", "2 paused", "not merged", "PR #1", "1 draft"):
+    for text in ("Spring sale", "mill on atlas", "Old mill *", "2 paused", "not merged", "PR #1", "1 draft"):
         dashboard.wait_for_text(text)
     dashboard.type("/Spring\ro")
     dashboard.wait_for_text("then let them expire")

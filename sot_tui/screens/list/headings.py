@@ -118,7 +118,8 @@ def build_headings(
             first = headings[run[0].identity]
             inline = _add_project(first, run[0], name)
             fits = not run[1:] and (not run[0].label.title or inline.least_width + _SHORT_STATE_CELLS <= width)
-            headings[run[0].identity] = inline if fits else first._replace(group=name)
+            is_inline = fits and not run[0].mark.name  # a name that the user gave begins its line
+            headings[run[0].identity] = inline if is_inline else first._replace(group=name)
     return headings
 
 

@@ -56,8 +56,8 @@ async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
         assert show.ELLIPSIS not in text_of(opened)
 
 
-async def test_own_name_when_given_then_it_replaces_the_title():
-    async with open_scene(show_sessions(Scene({}), DAY[3]), (150, 40)) as opened:
+async def test_own_name_when_given_then_it_begins_the_line_in_place_of_the_title():
+    async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
         opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name="The big spring sale of 2027")
         await opened.until(lambda: "○ The big spring sale of 2027" in text_of(opened))
 
