@@ -64,7 +64,7 @@ class AgentActions(ActionGroup):
         facts = (
             ("Command", first.command),
             ("Rights", "More than these agents have now" if first.escalates else "Those that these agents have now"),
-            ("Then", "They go on in turn, within max_working"),
+            ("Then", "They go on as places to work become free"),
         )
         dialog = ConfirmDialog(machine, f"Allow this once for {len(asked)} tasks?", facts, "Allow all")
         if await self._screen.push_screen_and_await_result(dialog):

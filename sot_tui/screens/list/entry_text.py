@@ -105,7 +105,7 @@ def _format_states(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bo
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line)
     check = [] if badge else format_check_badge(line, now, narrow=narrow)
-    tail += [StyledTextSpan(",", "second")] * bool(check and tail and not narrow) + check
+    tail += [StyledTextSpan(",", "second")] * bool(check and tail) + check
     if fleet.hand_overs and line.agent.workspace_id in fleet.hand_overs:
         tail.append(StyledTextSpan(" handing over", "second"))
     tail += status_text.format_review_badge(fleet, line, is_crowded=narrow and bool(tail))
