@@ -2,6 +2,7 @@
 
 import pytest
 
+from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import new_worktree
 from sot_tui.work.merge import landing, undo
@@ -60,3 +61,14 @@ def test_undo_when_the_landing_was_pushed_or_built_on_then_it_is_refused(project
     assert "main has newer commits" in find_blocker()
     project.git("update-ref", "refs/remotes/origin/main", "main")
     assert "has been pushed to origin/main" in find_blocker()
+
+
+def test_plan_when_the_targets_folder_is_in_use_then_it_says_what_is_in_the_way(project):
+    def find_blocker(*occupants):
+        return plan_merge(get_current_comm_home(), str(tree), occupants).target_blocker
+
+    tree, agent = project.agent("a", {"one": "theirs\n"}), AgentOrShellInFolder("api", str(project.work))
+    assert find_blocker(agent) == ""
+    assert "where api is working" in find_blocker(agent._replace(in_turn=True))
+    project.write(project.work, {"one": "mine\n"})
+    assert "has uncommitted changes to one" in find_blocker()

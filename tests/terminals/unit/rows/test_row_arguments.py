@@ -21,6 +21,8 @@ from sot_tui.engine.rows import launch, store
 from sot_tui.engine.rows.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row
 from sot_tui.session import start_defaults
+from sot_tui.work import new_worktree
+from tests.changes.repos import repository
 
 HERE = launch.EngineLocations("/h/.sot-comm", "box", "", "/opt/sot/bin")
 HOME = CommHome("/nowhere")
@@ -299,3 +301,16 @@ def test_unreported_conversation_when_a_run_is_over_then_is_the_one_it_named_or_
     if agent == "gemini":
         stored(environ, agent, "empty", 1600, said="<session_context>")
         assert last() == ""
+
+
+def test_trust_when_a_folder_is_only_named_like_a_worktree_then_it_is_not_passed_on(environ, tmp_path):
+    def is_trusted(folder):
+        row = replace(row_of("codex"), root=str(folder))
+        planned = launch.plan_launch(HOME, row, AgentShell.without_shell(environ), HERE, resumes=False)
+        return "trust_level" in " ".join(planned.argv)
+
+    repo = repository(tmp_path / "shop")
+    write(Path(environ["HOME"], ".codex/config.toml"), f'projects."{repo}".trust_level = "trusted"')
+    made = Path(new_worktree.create_worktree(str(repo), "tax").path)
+    (foreign := made.with_name("shop-wt-download")).mkdir()
+    assert (is_trusted(made), is_trusted(foreign)) == (True, False)
