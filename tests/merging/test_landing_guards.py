@@ -1,11 +1,14 @@
 """What was shown and checked is what lands, and an undo takes nothing from others. Real git, in this process."""
 
+import os
+import time
+
 import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import new_worktree
-from sot_tui.work.merge import landing, undo
+from sot_tui.work.merge import landing, passed_trees, undo
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason
 from sot_tui.work.merge.plan import MergeOptions, plan_merge
 
@@ -15,9 +18,9 @@ def plan(project, name, **options):
     return landing.MergeTask(shown, MergeOptions("merge", clean=False, **options), len(shown.commit_subjects))
 
 
-def land(*tasks):
+def land(*tasks, occupants=()):
     """Return why each task did not land, or None."""
-    context = MergeContext(get_current_comm_home(), list, print, lambda _: None)
+    context = MergeContext(get_current_comm_home(), lambda: occupants, print, lambda _: None)
     return [result.failure for result in landing.land_tasks(context, tasks)]
 
 
@@ -57,6 +60,8 @@ def test_undo_when_the_landing_was_pushed_or_built_on_then_it_is_refused(project
 
     project.agent("a")
     assert (land(plan(project, "a")), find_blocker()) == ([None], "")
+    project.git("branch", "feature", "main")
+    assert "feature is built on the merge" in find_blocker()
     project.commit("newer")
     assert "main has newer commits" in find_blocker()
     project.git("update-ref", "refs/remotes/origin/main", "main")
@@ -72,3 +77,41 @@ def test_plan_when_the_targets_folder_is_in_use_then_it_says_what_is_in_the_way(
     assert "where api is working" in find_blocker(agent._replace(in_turn=True))
     project.write(project.work, {"one": "mine\n"})
     assert "has uncommitted changes to one" in find_blocker()
+    project.git("checkout", "one")
+    project.save(tree, {"new.o": "theirs\n"})
+    project.write(project.work, {"new.o": "mine\n"})
+    assert "git would overwrite new.o" in find_blocker()
+    project.write(project.work, {".git/MERGE_HEAD": project.tip("wt/a")})
+    assert "is under way" in find_blocker()
+
+
+def test_landing_when_its_command_or_its_commits_are_not_those_shown_then_it_is_refused(project, tmp_path):
+    project.agent("a")
+    task = plan(project, "a")
+    assert land(task._replace(commit_count=0)) == [MergeFailureReason.BRANCH_CHANGED]
+    project.git("config", "sot-tui.check", f"touch {tmp_path}/ran")
+    assert (land(task), (tmp_path / "ran").exists()) == ([MergeFailureReason.BRANCH_CHANGED], False)
+
+
+def test_landing_when_a_file_has_conflict_markers_then_it_is_refused(project):
+    project.agent("a", {"one": "<<<<<<< HEAD\none\n=======\ntwo\n>>>>>>> main\n"})
+    assert land(plan(project, "a")) == [MergeFailureReason.UNFIT]
+
+
+def test_landing_when_an_agent_has_begun_a_turn_since_the_plan_then_its_files_and_folder_are_left(project):
+    tree = project.agent("a")
+    working = AgentOrShellInFolder("a", str(tree), in_turn=True)
+    project.write(tree, {"loose": "half done\n"})
+    assert land(plan(project, "a", commit_message="Rest"), occupants=[working]) == [MergeFailureReason.BRANCH_CHANGED]
+    (tree / "loose").unlink()
+    task = plan(project, "a")._replace(options=MergeOptions("merge", clean=True))
+    assert (land(task, occupants=[working]), tree.exists()) == ([None], True)
+
+
+def test_pass_when_it_is_older_than_a_week_then_it_no_longer_counts(project):
+    project.agent("a")
+    shown = plan(project, "a").plan
+    passed_trees.record_pass(shown, "tree")
+    assert (passed_trees.has_passed(shown, "tree"), passed_trees.has_passed(shown, "other")) == (True, False)
+    os.utime(passed_trees._get_path(shown, "tree"), (0, time.time() - 8 * 86400))
+    assert not passed_trees.has_passed(shown, "tree")

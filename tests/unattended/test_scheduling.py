@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.sessions.usage import RateLimitWindow
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import ResumeRow
 from sot_tui.engine.commands import CommandContext
@@ -139,6 +140,35 @@ async def test_task_when_a_reboot_cut_it_off_then_it_is_resumed_unless_it_was_st
     assert engine.commands == [ResumeRow(ROW)] * is_resumed
 
 
+@pytest.mark.parametrize(("title", "prompt"), [("Round tax", "continue"), ("", "tax")])
+async def test_task_when_it_was_resumed_then_it_is_continued_or_given_again(engine, monkeypatch, title, prompt):
+    async def send(_dispatcher, _agent, text, *_, **__):
+        sent.append(text)
+
+    sent, fleet = [], make_fleet("o Idle", {"title": title}, interrupted=NOW - 300, started=NOW - 100)
+    monkeypatch.setattr(PromptDispatcher, "send_prompt_next", send)
+    monkeypatch.setattr(recovery.TaskRecovery, "_find_what_it_lacks", lambda *_: asyncio.sleep(0, ""))
+    await engine.store(fleet, StoredTask(make_task("tax"), RUNNING, row=ROW, run_started=NOW - 900))
+    await engine.schedule(rounds=3)
+    assert sent == [prompt]
+
+
+async def test_follower_when_its_predecessor_only_starts_or_a_permission_holds_then_it_waits(engine, monkeypatch):
+    follower = make_task("b", StartCondition(AFTER, 0, "a", find_folder("a")))
+    await engine.store(Fleet(), StoredTask(make_task("a")), StoredTask(follower))
+    assert await engine.schedule() == [(STARTING, "starting"), (WAITING, "")]
+    monkeypatch.setattr(scheduler.permissions, "explain_permission_hold", lambda *_: "others wait")
+    await engine.store(Fleet(), StoredTask(make_task("c")))
+    assert (await engine.schedule())[-1] == (WAITING, "held: others wait")
+
+
+async def test_start_when_its_folder_exists_already_then_no_agent_starts_there(engine, tmp_path, monkeypatch):
+    monkeypatch.setattr(TerminalServices, "require_rows", lambda _: SimpleNamespace(list_rows=list))
+    start = scheduler.TaskStart(engine.core, StoredTask(make_task("a")._replace(folder=str(tmp_path))))
+    with pytest.raises(RefusedError, match="is in use"):
+        await start._start()
+
+
 @pytest.mark.parametrize(("activity", "is_due"), [("* Working", True), ("? make db", False)])
 async def test_time_limit_when_reached_then_only_working_time_has_counted(engine, activity, is_due):
     await engine.store(make_fleet(activity), StoredTask(make_task("tax", time_limit=100), RUNNING, row=ROW))
@@ -179,3 +209,9 @@ def test_wait_when_it_would_close_a_circle_then_that_is_seen():
 def test_dashboard_when_it_quits_with_only_a_planned_task_then_a_daemon_stays():
     assert not is_daemon_needed_after_exit(Fleet(), NOW)
     assert is_daemon_needed_after_exit(Fleet(planned={"task:a": make_task("a")}), NOW)
+
+
+@pytest.mark.parametrize(("held_since", "is_awake"), [(0.0, True), (NOW, False)])
+def test_machine_is_kept_awake_only_for_a_task_that_can_start_without_the_user(held_since, is_awake):
+    fleet = Fleet(planned={"task:a": make_task("a", held_since=held_since)})
+    assert readiness.has_unattended_work(fleet, NOW, counts_running=False) is is_awake

@@ -14,7 +14,8 @@ from sot_tui.engine.core import EngineCore
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
-from sot_tui.fleet.queue_file import UNDELIVERED, StoredPrompt, StoredPromptQueue
+from sot_tui.fleet.planned.conditions import AT, StartCondition
+from sot_tui.fleet.queue_file import BY_USER, UNDELIVERED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Fleet, RowSnapshot
 from tests.prompts.test_resume_after_restart import ResumedQueue, Route
@@ -40,6 +41,20 @@ async def offer_prompt(queue, report):
 )
 async def test_prompt_when_a_dialog_is_open_or_a_limit_holds_then_it_waits(report, delivered):
     assert await offer_prompt(ResumedQueue(), report) == delivered
+
+
+@pytest.mark.parametrize(
+    "stored",
+    [
+        StoredPromptQueue((StoredPrompt("id", "next"),)).with_hold(BY_USER, "you paused it"),
+        StoredPromptQueue((StoredPrompt("id", "next", when=StartCondition(AT, 2**32)),)),
+    ],
+    ids=["paused", "for later"],
+)
+async def test_prompt_when_the_user_has_put_it_off_then_it_waits(stored):
+    queue = ResumedQueue()
+    queue.queues["key"] = stored
+    assert await offer_prompt(queue, (IDLE, "")) == []
 
 
 async def test_prompt_when_a_killed_engine_may_have_sent_it_then_it_is_not_sent_again():
