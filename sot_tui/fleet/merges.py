@@ -70,6 +70,10 @@ class MergedTask(NamedTuple):
     """When its terminal started; 0 if it had none."""
     commit: str = ""
     """The commit that the merge moved its target to."""
+    title: str = ""
+    conversation: str = ""
+    account: str = ""
+    """With these, it is resumed if the merge is undone. They are as in `Session`."""
 
 
 def count_pending_merges(merges: Mapping[str, MergeQueueEntry]) -> int:

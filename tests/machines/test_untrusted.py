@@ -64,13 +64,16 @@ async def test_state_when_it_holds_escapes_commands_and_new_fields_then_only_har
         "new": 1,
     }
     request = wire.encode_frame(7, "req", "comm.file", {"to": "me", "text": "run this"})
-    changes = delta(sessions={"put": {"k": {**session, "finished": 1e300}}}, field_of_next_year=[1])
+    row = dict.fromkeys(("id", "slug", "label", "root", "agent", "phase"), "r")
+    sessions = {"put": {"k": {**session, "finished": 1e300}}}
+    changes = delta(sessions=sessions, rows={"put": {"r": row | {"last_session": session}}}, field_of_next_year=[1])
     play(atlas, *GREETING, request, changes)
     async with atlas.client() as client:
         assert client.status.is_connected, client.status
         kept = client.fleet.sessions["k"]
         assert (kept.id, kept.attach, kept.pane, kept.tmux_socket) == ("␛]52;c;x␇", "", "", "")
         assert time.gmtime(kept.finished)
+        assert client.fleet.rows["r"].last_session == kept._replace(finished=0.0)
         assert 1000 <= client.now() < 2000, "ages are measured on the other machine's clock"
     assert not os.path.exists(os.environ["SOT_COMM_HOME"])
 

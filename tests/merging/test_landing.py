@@ -51,6 +51,13 @@ def test_landing_when_all_add_to_the_changelog_then_one_check_one_move_and_one_u
     assert (project.tip("main"), [(tree / tree.name[-1]).exists() for tree in trees]) == (before, [True] * 3)
 
 
+def test_undo_when_two_tasks_made_the_same_change_then_both_return(project):
+    trees = [project.agent(name, {"same": "x\n"}) for name in "ab"]
+    assert "main already has the changes of wt/b" in land(project, "ab")
+    assert "2 worktrees are back" in project.run("merge", "--undo", "--yes")[0]
+    assert [(tree / "same").exists() for tree in (*trees, project.work)] == [True, True, False]
+
+
 def test_landing_when_one_fails_then_the_rest_land_as_checked_and_its_follower_is_held(project, runs):
     project.save(project.work, {"same": "0\n"})
     work = {"a": None, "b": {"bad": "x", "same": "b\n"}, "c": {"same": "c\n"}, "d": None}

@@ -162,7 +162,7 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
         await opened.pilot.press("up", "backspace")
         await sees(opened, "by you", "Cancel (n) Yes, undo (y)")
         await opened.pilot.press("right", "enter")
-        await sees(opened, "1 undone", "Try again: it failed before the merge of wt/a was undone")
+        await sees(opened, "1 undone", "Try again: a merge was undone since it failed")
         assert not any(merge.has_fix_prompt for merge in opened.fleet.merges.values())
         await opened.pilot.press("escape")
         await opened.until(lambda: opened.app.screen is opened.nav and "conflicts with main" not in opened.line_of("b"))

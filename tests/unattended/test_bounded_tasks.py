@@ -112,6 +112,31 @@ def test_finished_agent_is_stopped_stays_listed_and_a_prompt_resumes_it_with_its
     until(lambda: not is_running(night, "touch"), night.describe)
 
 
+def test_finished_tasks_show_their_result_and_return_when_their_landing_is_undone(night, open_dashboard):
+    night.plan_list("- touch same; true one\n- touch same; true two")
+    until(lambda: [*night.states().values()] == ["passed"] * 2, night.describe)
+    until(lambda: not any(is_running(night, name) for name in night.states()), night.describe)
+    names, window = set(night.states()), open_dashboard(120, 30)
+    window.wait_for_text("You asked    touch same")
+    window.press("M")
+    window.wait_for_text("lands them too")
+    window.press("+")
+    window.wait_for_text("Merge 2 tasks")
+    window.wait_for_text("Then removes 2 worktrees")
+    window.wait_for_text("Yes, merge (y)")
+    window.press("y")
+    until(lambda: not night.states(), window.text)
+    window.wait_for_text("2 merged")
+    window.press("L")
+    window.wait_for_text("undo")
+    window.press("BSpace")
+    window.wait_for_text("2 agents, with no prompt")
+    window.wait_for_text("Yes, undo (y)")
+    window.press("y")
+    until(lambda: night.states() == dict.fromkeys(names, "passed"), night.describe)
+    assert (len(night.heard()), (night.project / "same").exists()) == (2, False)
+
+
 def test_finished_agent_keeps_running_if_it_was_entered_or_serves_a_port_and_enter_resumes(night, open_dashboard):
     night.plan("entered", f"{GATE}; touch a")
     night.wait_for(entered="working")

@@ -10,6 +10,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+RESUME_HINT = "An ended agent can be resumed from the history"
+"""What an undo says, unless the engine resumes them."""
+
 
 class LandingForecast(NamedTuple):
     """What becomes of one task when several land in order, if the check passes. All text is untrusted."""

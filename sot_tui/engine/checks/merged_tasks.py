@@ -1,4 +1,4 @@
-"""Remembers the checked agents that were merged and then removed, so that the summary of an absence counts them."""
+"""Remembers the checked agents that were merged and then removed, for the summary of an absence and for an undo."""
 
 from __future__ import annotations
 
@@ -7,15 +7,21 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
+from sot_tui.agents.conversations import PastConversation
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.base.errors import SotError
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.client import CreateRow
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.commands import CommandContext
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.values import Fleet
 
 MAX_TASKS = 100
 
@@ -36,6 +42,9 @@ class MergedTaskTracker:
                 agent.work_folder,
                 agent.check,
                 agent.row.started if agent.row else 0.0,
+                title=agent.row.title if agent.row else "",
+                conversation=agent.session.id if agent.session and agent.row else "",
+                account=agent.session.account if agent.session else "",
             )
             for agent in map(get_roster(fleet).find, fleet.checks)
             if agent and agent.check and agent.check.finished_at
@@ -46,6 +55,29 @@ class MergedTaskTracker:
             if commit := await core.pool.run(partial(_find_merge_commit, core.home, task)):
                 tasks = {**core.fleet.merged_tasks, agent_id: task._replace(commit=commit)}
                 core.update_fleet(merged_tasks=dict(list(tasks.items())[-MAX_TASKS:]))
+
+
+def list_resumable_tasks(fleet: Fleet, commit: str) -> dict[str, MergedTask]:
+    return {key: task for key, task in fleet.merged_tasks.items() if task.commit == commit and task.conversation}
+
+
+async def resume_undone_tasks(context: CommandContext, commit: str, asker: int) -> int:
+    """List the tasks of an undone landing again, each in its conversation and with no prompt. Return how many."""
+    core, count = context.core, 0
+    for key, task in list_resumable_tasks(core.fleet, commit).items():
+        folder = task.account or catalog.get_agent_definition(task.kind).default_folder(core.environ)
+        past = PastConversation(task.conversation, folder)
+        started = await context.run_command(
+            CreateRow("", task.folder, task.kind, past=past, title=task.title, asker=asker)
+        )
+        if started.good:
+            count += 1
+            core.update_fleet(
+                merged_tasks={other: one for other, one in core.fleet.merged_tasks.items() if other != key}
+            )
+            with suppress(RefusedError):  # the landing checks it in any case
+                await core.get(CheckStore).request_checks(task.folder)
+    return count
 
 
 def _find_merge_commit(home: CommHome, task: MergedTask) -> str:

@@ -96,7 +96,8 @@ class HistoryService:
         Raises RefusedError unless the log belongs to a listed agent or was reported by a search.
         """
         wanted = (request.agent, request.path)
-        is_listed = any((session.agent, session.transcript) == wanted for session in fleet.sessions.values())
+        sessions = (*fleet.sessions.values(), *(row.last_session for row in fleet.rows.values()))
+        is_listed = any(session and (session.agent, session.transcript) == wanted for session in sessions)
         if not (is_listed or wanted in self._reported_logs) or not logs.has_transcript_reader(request.agent):
             raise RefusedError("it is not a listed agent's conversation, or one that a search has found")
         if not 0 <= (request.position or 0) < 1 << 62 or request.line < 0:

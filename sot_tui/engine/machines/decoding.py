@@ -13,6 +13,7 @@ from sot_tui.engine.rows import last_screen
 from sot_tui.wire.machines import untrusted
 
 if TYPE_CHECKING:
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.window_client import CollectedReply
     from sot_tui.fleet.values import Fleet
 
@@ -27,11 +28,19 @@ def restrict_remote_fleet(before: Fleet, fleet: Fleet) -> Fleet:
     """
     if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
         raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
-    if fleet.sessions is before.sessions:
-        return fleet
-    # A tmux pane or an attach command would be opened on this machine.
-    sessions = {key: one._replace(pane="", tmux_socket="", attach="") for key, one in fleet.sessions.items()}
-    return fleet._replace(sessions=MappingProxyType(sessions))
+    if fleet.sessions is not before.sessions:
+        sessions = {key: _drop_local_parts(one) for key, one in fleet.sessions.items()}
+        fleet = fleet._replace(sessions=MappingProxyType(sessions))
+    resting = {
+        key: row._replace(last_session=safe)
+        for key, row in fleet.rows.items()
+        if row.last_session and (safe := _drop_local_parts(row.last_session)) != row.last_session
+    }
+    return fleet._replace(rows=MappingProxyType({**fleet.rows, **resting})) if resting else fleet
+
+
+def _drop_local_parts(session: Session) -> Session:
+    return session._replace(pane="", tmux_socket="", attach="")
 
 
 def decode_stopped_terminal(reply: CollectedReply) -> TerminalUnavailable:

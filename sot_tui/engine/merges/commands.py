@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.check import CheckState
+from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.engine import event_log
+from sot_tui.engine.checks import merged_tasks
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import (
     CancelMerges,
@@ -171,7 +173,11 @@ async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) 
 
 @command_handler(PlanMergeUndo, rescan=False)
 async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> MergeUndoPreview:
-    return await _run_task_in_worker(context, MergeUndoPreview, command.asker, task="plan undo", folder=command.folder)
+    plan = await _run_task_in_worker(context, MergeUndoPreview, command.asker, task="plan undo", folder=command.folder)
+    if not (count := len(merged_tasks.list_resumable_tasks(context.core.fleet, plan.commit))):
+        return plan
+    resumes = ("Resumes", f"{count} agent{'s' * (count > 1)}, with no prompt")
+    return replace(plan, facts=tuple(resumes if text == RESUME_HINT else (label, text) for label, text in plan.facts))
 
 
 @command_handler(UndoMerge, log=EventTopic.MERGE, rescan=False)
@@ -180,6 +186,8 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
     message = await _run_task_in_worker(context, str, command.asker, task="undo", command=command)
+    if count := await merged_tasks.resume_undone_tasks(context, command.commit, command.asker):
+        message = message.replace(RESUME_HINT, f"{count} task{'s are' if count > 1 else ' is'} listed again")
     await queue.mark_merge_undone(command.commit, message)
     return CommandOutcome(good=True, sentence=message)
 

@@ -128,7 +128,7 @@ class MergeQueue:
         The undone merge may have caused those failures, so the prompts that would ask their agents for a fix are
         dropped.
         """
-        text = f"Try again: it failed before the merge of {undone.branch} was undone"
+        text = "Try again: a merge was undone since it failed"
         for job in list(self._jobs.values()):
             merge = job.progress
             has_same_target = (merge.repository, merge.target) == (undone.repository, undone.target)

@@ -109,6 +109,7 @@ def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]
     for agent in get_roster(fleet).listed:
         if result := find_result(agent, now):
             is_ongoing = result.outcome in {TaskOutcome.WORKING, TaskOutcome.NOT_STARTED}
+            is_ongoing |= result.outcome is TaskOutcome.ASKS and bool(agent.check and not agent.check.is_final)
             at = agent.planned.planned_at if agent.planned else result.at
             if agent.check and agent.row:
                 at = _allow_late_finish(absence, agent.row.started, at)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
 
+_SENTENCE_ENDS = (".", "?", "!", "…", '."')
 _WORDS = {
     CheckState.CHECKING: "checking",
     CheckState.PASSED: "check passed",
@@ -54,7 +55,8 @@ def _explain_hold(check: WorkCheck) -> str:
         return ""
     end, lost = check.turn_end, ", ".join(check.doubts.lost_tests)
     causes = (end.hanging_command and f"Still running: {end.hanging_command}", lost and f"Tests lost in {lost}")
-    return " · ".join(filter(None, (end.answer_end, *causes) if end.asks else (*causes, end.answer_end)))
+    quoted = end.answer_end and f'"{end.answer_end}"'
+    return " · ".join(filter(None, (end.answer_end, *causes) if end.asks else (*causes, quoted)))
 
 
 def _describe_changed_tests(check: WorkCheck) -> tuple[str, str]:
@@ -82,7 +84,7 @@ def explain_check(check: WorkCheck) -> str:
         check.evidence.warning,
     )
     *earlier, last = [part for part in parts if part] or [""]
-    return "".join(f"{part}{'.' * (not part.endswith(('.', '?', '!', '…')))} " for part in earlier) + last
+    return "".join(f"{part}{'.' * (not part.endswith(_SENTENCE_ENDS))} " for part in earlier) + last
 
 
 def describe_check_in_full(check: WorkCheck) -> str:

@@ -68,6 +68,8 @@ def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
     state = State.DONE if line.sort_key[0] is AgentListSection.UNMERGED else state
     if state is State.DONE and (check := line.agent.check):
         state = {CheckState.FAILED: State.ERROR, CheckState.CHECKING: State.WAITING}.get(check.state, state)
+        if check.held:
+            state = State.BLOCKED if check.turn_end.asks else State.INTERRUPTED
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
     return show.STATE_SYMBOLS[state], show.STATE_STYLES[State.IDLE if calm else state]
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 
+from sot_tui.fleet.overview import quote_title
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.merging.proposal import LABEL_CELLS
@@ -25,15 +26,17 @@ class OtherMarkedAgents(NamedTuple):
     """The agents of each dialog that follows. There is one dialog for each machine."""
     already_queued: Sequence[AgentListEntry] = ()
 
-    def render(self, width: int, *, will_continue: bool, passed: int) -> Content:
-        """Render the lines that name these agents, and count the others that have `passed` their check.
+    def render(self, width: int, *, will_continue: bool, passed: Sequence[AgentListEntry]) -> Content:
+        """Render the lines that name these agents, and the others that have `passed` their check.
 
         `will_continue` says whether confirming opens the next dialog.
         """
         later = "; then ".join(
             f"{_name_or_count_agents(agents)} on {agents[0].machine or 'this machine'}" for agents in self.later_dialogs
         )
-        notes = [("Passed", f"{passed} more; {key_label_for('mark', KeyContext.MERGE)} lands them too")] * bool(passed)
+        titles = f" ({', '.join(quote_title(line.title) for line in passed)})" * (len(passed) <= _MAX_NAMES)
+        key = key_label_for("mark", KeyContext.MERGE)
+        notes = [("Passed", f"{len(passed)} more{titles}; {key} lands them too")] * bool(passed)
         if later and will_continue:
             notes.append(("Next", f"Once you confirm, the plan for {later}"))
         elif later:

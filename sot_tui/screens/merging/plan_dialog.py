@@ -257,7 +257,8 @@ class MergeDialog(YesNoDialog[bool]):
             return "" if self._running_batch else "No merge is running"
         if name not in _CHANGES_PLAN:
             return ""
-        if reason := super().explain_why_action_unavailable(name) or self._busy_text:
+        can_replan = name == "mark" and self._busy_text == _PLANNING
+        if reason := super().explain_why_action_unavailable(name) or self._busy_text * (not can_replan):
             return reason
         proposal = self._proposal
         if name == "confirm":
@@ -336,7 +337,8 @@ class MergeDialog(YesNoDialog[bool]):
         """Name the marked agents that are not in this plan, below its scrolling part. Return the number of lines."""
         can_confirm = self._proposal.build_merge_requests() and not self._proposal.reason_no_merge_can_start
         will_continue = bool(self._busy_text or can_confirm) and self._proposal.method != PULL_REQUEST
-        passed = 0 if self._running_batch else len(self._list_others_that_passed())
+        others = () if self._running_batch else self._list_others_that_passed()
+        passed = list(filter(None, map(self.window_state.find_agent_list_entry, others)))
         text = self._other_marked.render(width, will_continue=will_continue, passed=passed)
         self.set_widget_text("merge-others", text)
         self.get_cached_child("merge-others", show.SanitizedTextWidget).display = bool(text)

@@ -140,11 +140,12 @@ class _Landing:
         self._context.on_stage(MergeStage.HALVING if self._is_halving and stage is not MergeStage.BASE else stage)
 
     def _announce(self, task: BuiltTask, old: str, new: str) -> MergeResult:
-        _, plan, options, built, _ = task
+        _, plan, options, built, *_ = task
         summary = wording.format_merge_title(plan, options, done=True)
         if not task.changes_target:
             has_them = f"{plan.target} already has the changes of {plan.source.branch}"
-            return MergeResult(ok=True, message=has_them if plan.commit_subjects else summary)
+            commit = new * (task.has_own_work and new != old)
+            return MergeResult(ok=True, message=has_them if task.has_own_work else summary, commit=commit)
         summary += ", with recorded conflict resolutions" * built.used_rerere
         summary += ", already checked" * bool(options.check and plan.settings.check and not self._has_run_check)
         skipped = "".join(f", skipping {step}" for step in wording.list_checks_disabled_by_options(plan, options))
@@ -246,7 +247,7 @@ class _Landing:
         is_copy = plan.choose_method(options) == plans.SQUASH or plan.replays_commits(options)
         snapshots = stacked.list_superseded_snapshots(plan.source.path, plan.source.branch, plan.files_left_out)
         stands_for = (*snapshots, *(commit.id for commit in copied if is_copy and built.commit != plan.source.head))
-        return BuiltTask(position, plan, options, built, stands_for)
+        return BuiltTask(position, plan, options, built, stands_for, self._tasks[position].commit_count > 0)
 
     def _commit_files(self, position: int, plan: MergePlan, replaced: set[str]) -> MergePlan:
         _, options, commit_count = self._tasks[position]
@@ -269,7 +270,7 @@ class _Landing:
         """Check the tasks together. Among several, only the failure that blames one gets a second run."""
         if not (changing := [task for task in chain if task.changes_target]):
             return True
-        _, plan, options, (commit, tree, *_), _ = changing[-1]
+        _, plan, options, (commit, tree, *_), *_ = changing[-1]
         if not (options.check and plan.settings.check) or passed_trees.has_passed(plan, tree):
             return True
         is_alone = len(self._tasks) == 1

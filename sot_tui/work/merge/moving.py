@@ -45,6 +45,8 @@ class BuiltTask(NamedTuple):
     built: BuiltMergeCommit
     replaced: tuple[str, ...]
     """The commits that the built one stands in for, although they are not in its history."""
+    has_own_work: bool
+    """It had work to merge, even if an earlier task has made the same changes. An undo must restore it."""
 
     @property
     def changes_target(self) -> bool:
@@ -55,7 +57,7 @@ def inspect_target(
     context: MergeContext, chain: Sequence[BuiltTask], old: str
 ) -> tuple[str, Sequence[inspection.ChangedPath]]:
     """Return the target's folder, if any, and what changes in it. Raises MergeStoppedError if it cannot move now."""
-    _, plan, _, built, _ = chain[-1]
+    plan, built = chain[-1].plan, chain[-1].built
     changes = built.changes if plan.onto == old else inspection.list_changed_paths(plan.source.path, old, built.commit)
     repo, occupants = plans.find_repository(plan.source.path), context.list_occupants()
     state = targets.inspect_target_checkout(repo, plan.target, () if plan.is_in_place else changes, occupants)
@@ -66,12 +68,13 @@ def inspect_target(
 
 def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> None:
     """Move the target from the commit `old` to the chain's last. Raises SotError or OSError if it stays."""
-    _, plan, _, built, _ = chain[-1]
+    plan, built = chain[-1].plan, chain[-1].built
     top, new, moved = plan.source.path, built.commit, [task for task in chain if task.changes_target]
     folder, changes = inspect_target(context, chain, old) if moved else ("", ())
     context.begin_stage(MergeStage.LANDING)
     if moved and not plan.is_in_place:
-        records.add_merge_records(context.home, plan.common, [_build_record(context, task, old, new) for task in moved])
+        merges = [_build_record(context, task, old, new) for task in chain if task.changes_target or task.has_own_work]
+        records.add_merge_records(context.home, plan.common, merges)
     stacked.record_landings(top, {commit: task.built.commit for task in chain for commit in task.replaced})
     if not moved:
         return

@@ -10,6 +10,7 @@ import os
 
 from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
 
 UNDONE_REFS = "refs/sot-tui/undone"
 """The ref prefix under which the results of undone merges are saved."""
-_RESUME_HINT = "An ended agent can be resumed from the history"
 
 
 class UndoPlan(NamedTuple):
@@ -116,7 +116,7 @@ def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
         ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
         ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
         ("Restores", restored if plan.removed else ""),
-        ("", _RESUME_HINT if folders else ""),
+        ("", RESUME_HINT if folders else ""),
         ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),
     ]
     return [(label, text) for label, text in details if text]
@@ -169,7 +169,7 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
             folders = [other for other in folders if other != item]
     if folders:
         restored = f"{len(folders)} worktrees" if plan.landing[1:] else f"Its branch and {record.folder}"
-        notes[f"{restored} are back. {_RESUME_HINT}"] = None
+        notes[f"{restored} are back. {RESUME_HINT}"] = None
     elif plan.removed:
         notes["Their branches are back" if plan.landing[1:] else "Its branch is back"] = None
     message = ". ".join((message, *notes))
