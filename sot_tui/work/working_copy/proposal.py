@@ -58,6 +58,7 @@ _NOTHING_NEW = {
 _OPTIONAL_TOOLS = {"uv", "uvx", "just", "task", "golangci-lint", "staticcheck", "shellcheck"}
 """No set-up installs them, and the manifests give a check without them."""
 _PYTHON_TOOL = re.compile(r"(?m)(?:^|&&|;| -m)[\s@-]*([tn]ox|ruff|flake8|black|isort|pylint|mypy|pyright)(?!\S)")
+_OWN_ENVIRONMENT = ".venv/bin/"
 _PRE_COMMIT = ".pre-commit-config.yaml"
 
 
@@ -139,8 +140,25 @@ def _find_parts(root: ProjectFolder) -> list[_Part]:
                 covered.add(tool.language)
                 commands = tool.propose(root.enter(path))
                 if commands.check or not any(part.language == tool.language and part.holds(path) for part in parts):
-                    parts.append(_Part(path, tool.language, names[0], commands))
+                    parts.append(_share_environment(root, _Part(path, tool.language, names[0], commands), parts))
     return parts
+
+
+def _share_environment(root: ProjectFolder, inner: _Part, parts: list[_Part]) -> _Part:
+    """Install a Python package in the environment of the outer one that needs it, where pip puts a released copy."""
+    name = root.enter(inner.folder).read_table("pyproject.toml", "project").get("name")
+    setup, check, _, install = inner.commands
+    if not (isinstance(name, str) and install.startswith(_OWN_ENVIRONMENT)):
+        return inner
+    for outer in (part for part in parts if part.holds(inner.folder)):
+        needed = str(root.enter(outer.folder).read_table("pyproject.toml", "project").get("dependencies"))
+        names = re.findall(r"'([\w.-]+)", needed.replace("_", "-").lower())
+        if outer.commands.install == install and name.replace("_", "-").lower() in names:
+            shared = f"{os.path.relpath(outer.folder or '.', inner.folder)}/{_OWN_ENVIRONMENT}"
+            texts = (setup.partition(" && ")[2], check, install)
+            setup, check, install = (text.replace(_OWN_ENVIRONMENT, shared, 1) for text in texts)
+            return inner._replace(commands=ProposedCommands(setup, check, install=install))
+    return inner
 
 
 def _list_other_languages(root: ProjectFolder, parts: list[_Part]) -> list[str]:

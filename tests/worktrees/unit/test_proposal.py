@@ -104,6 +104,12 @@ def test_notes_name_code_without_a_manifest_and_a_test_job_with_unknown_tools(pr
             "npm install --no-package-lock",
             "make test",
         ),
+        (
+            {"pyproject.toml": "[project]\ndependencies = ['a_core>1']", "test_a.py": "", "core/test_b.py": ""}
+            | {"core/pyproject.toml": "[build-system]\n[project]\nname = 'a-core'"},
+            PIP.replace("pytest", "'a_core>1' pytest && (cd core && ../.venv/bin/pip install -q -e . pytest)"),
+            ".venv/bin/python -m pytest && (cd core && ../.venv/bin/python -m pytest)",
+        ),
         ({"bun.lock": "", "a.test.ts": ""}, "bun install --frozen-lockfile", "bun test"),
         ({"pom.xml": "", "mvnw": "", "core/pom.xml": ""}, "", "./mvnw -B verify"),
         ({"build.gradle.kts": ""}, "", "gradle --no-daemon check"),
