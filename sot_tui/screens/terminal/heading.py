@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base import paths
+from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.overview import STATE_LABELS, AgentListEntry
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import Fleet, State
@@ -51,6 +52,8 @@ def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[
     status = agent.status(now)
     is_read = line.has_result and line.state is State.IDLE
     state_name = STATE_LABELS[State.DONE] if is_read else line.state_label
+    if line.has_result and (check := get_current_check(agent, now)) and check.held:
+        state_name = "Unfinished"
     state_name += "?" * (status.state is State.WORKING and status.is_doubted)
     program = "" if line.label.place else line.label.kind or get_terminal_program_name(row)
     program = "" if program == state_name.lower() or (line.is_named_after_project and not line.label.title) else program

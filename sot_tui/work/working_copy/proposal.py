@@ -102,7 +102,7 @@ def propose_commands(top: str) -> Proposal:
     unique = {(step.folder, step.command.partition(" -- ")[0]): step for step in reversed(steps) if step.command}
     steps = [step for kind in StepKind for step in reversed(unique.values()) if step.kind is kind]
     notes = [
-        _format_note("Not checked", [*unchecked, *_list_other_languages(root, parts)]),
+        _format_note("Not checked", [*unchecked, *_list_other_languages(root, parts, taken)]),
         _format_note("Left out", [step.command for step in found if step not in taken]),
         *(
             _format_note(f"From {source}", [step.command for step in steps if step.source == source])
@@ -161,8 +161,12 @@ def _share_environment(root: ProjectFolder, inner: _Part, parts: list[_Part]) ->
     return inner
 
 
-def _list_other_languages(root: ProjectFolder, parts: list[_Part]) -> list[str]:
-    """Name the code that no part covers, by its language and its folder."""
+def _list_other_languages(root: ProjectFolder, parts: list[_Part], taken: list[ProjectStep]) -> list[str]:
+    """Name the code that no part covers, by its language and its folder. Without a manifest, a step may cover it."""
+    for name in LANGUAGES.keys() - {part.language for part in parts}:
+        whole = _Part("", name, "", ProposedCommands())
+        if LANGUAGES[name].test_words and any(_runs_tests_of(root, step, whole) for step in taken):
+            parts = [*parts, whole]
     languages = {suffix: name for name, language in LANGUAGES.items() for suffix in language.suffixes.split()}
     folders: dict[str, list[str]] = {}
     for name in root.files:

@@ -54,6 +54,12 @@ def test_parts_when_ci_or_make_tests_only_one_then_the_others_are_added_or_named
     assert "Not checked: Ruby in api" in notes
 
 
+def test_code_without_a_manifest_when_ci_runs_its_tests_then_it_is_not_called_unchecked(propose):
+    jobs = {"test": {"steps": [{"run": "python -m unittest discover"}]}}
+    files = {".github/workflows/ci.yml": json.dumps({"on": "push", "jobs": jobs}), "shop/a.py": "", "web/a.js": ""}
+    assert propose(files)[2].split("\n")[0] == "Not checked: JavaScript in web"
+
+
 def test_notes_name_code_without_a_manifest_and_a_test_job_with_unknown_tools(propose):
     jobs = {"test": {"steps": [{"run": "hatch run cov"}]}, "greet": {"steps": [{"run": "greet --latest"}]}}
     files = {".github/workflows/ci.yml": json.dumps({"on": "push", "jobs": jobs}), "tool/a.go": "", "web/a.js": ""}
