@@ -1,7 +1,9 @@
 """Removing a worktree, copying into one and pushing lose nobody's work. Real git, in this process."""
 
+import pytest
+
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work import discard_worktree, git, ignored_files
+from sot_tui.work import discard_worktree, git, ignored_files, new_worktree
 from sot_tui.work.checkout import find_checkout
 from sot_tui.work.merge.cleanup import find_reason_to_keep_worktree
 from sot_tui.work.pulls import push
@@ -53,3 +55,11 @@ def test_push_when_it_needs_force_then_it_may_replace_only_the_agents_own_commit
     colleagues = project.git("commit-tree", "-p", own, "-m", "Fix a typo", f"{own}^{{tree}}").strip()
     project.git("commit", "-q", "--amend", "-m", "Reworded", at=tree)
     assert (may_replace(own), may_replace(colleagues)) == (True, False)
+
+
+def test_new_worktree_when_its_branch_exists_then_that_is_left_alone(project):
+    project.git("branch", "wt/a")
+    before = project.refs()
+    with pytest.raises(new_worktree.NameTakenError, match="there is a branch wt/a already"):
+        new_worktree.create_worktree(str(project.work), "a")
+    assert project.refs() == before

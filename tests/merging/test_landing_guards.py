@@ -6,9 +6,10 @@ import time
 import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import new_worktree
-from sot_tui.work.merge import landing, passed_trees, undo
+from sot_tui.work.merge import fast_forward, landing, passed_trees, undo
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason
 from sot_tui.work.merge.plan import MergeOptions, plan_merge
 
@@ -115,3 +116,21 @@ def test_pass_when_it_is_older_than_a_week_then_it_no_longer_counts(project):
     assert (passed_trees.has_passed(shown, "tree"), passed_trees.has_passed(shown, "other")) == (True, False)
     os.utime(passed_trees._get_path(shown, "tree"), (0, time.time() - 8 * 86400))
     assert not passed_trees.has_passed(shown, "tree")
+
+
+def test_commit_in_the_main_checkout_when_a_file_is_edited_during_the_check_then_nothing_lands(project, tmp_path):
+    project.write(project.work, {"one": "shown\n"})
+    (tmp_path / "edit").write_text(f"echo later > {project.work}/one")
+    project.git("config", "sot-tui.check", f"sh {tmp_path}/edit")
+    shown, before = plan_merge(get_current_comm_home(), str(project.work), [], chosen=["one"]), project.tip("main")
+    task = landing.MergeTask(shown, MergeOptions("merge", clean=False, commit_message="Edit"), 0)
+    assert (land(task), project.tip("main")) == ([MergeFailureReason.BRANCH_CHANGED], before)
+
+
+def test_checkout_when_the_disk_is_full_then_its_branch_stays(project, monkeypatch):
+    project.agent("a")
+    old, new = project.tip("main"), project.tip("wt/a")
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((4096, 4096, 1000, 0, 0, 0, 0, 0, 0, 255)))
+    with pytest.raises(RefusedError, match="not enough free disk space"):
+        fast_forward.fast_forward_checked_out_branch(str(project.work), "main", old, new, "wt/a", ())
+    assert project.tip("main") == old

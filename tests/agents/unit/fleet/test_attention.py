@@ -5,6 +5,7 @@ import pytest
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.values import Fleet
+from sot_tui.github.values import PullRequest, PullRequestStatus
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
 
@@ -29,3 +30,10 @@ def test_queue_when_it_is_paused_then_only_a_failed_delivery_needs_the_user(stuc
 def test_task_when_it_waits_then_only_one_that_cannot_start_needs_the_user(held_since, reasons):
     task = PlannedTask("task:a", "Fix it", "/shop", "/shop", "/wt", "a", "claude", held_since=held_since)
     assert list_reasons(Fleet(planned={task.id: task})) == reasons
+
+
+@pytest.mark.parametrize(("handled", "reasons"), [((), [AttentionReason.FEEDBACK]), (("ci",), [])])
+def test_pull_request_when_its_check_fails_then_it_needs_the_user_until_that_is_handled(handled, reasons):
+    fleet = Scene({"api": "o"}).fleet
+    status = PullRequestStatus(PullRequest(7, failed=("test",), feedback=("ci",), handled=handled))
+    assert list_reasons(fleet._replace(pull_requests={fleet.rows["api"].root: status})) == reasons
