@@ -6,7 +6,6 @@ It needs a daemon only to stop a running agent.
 from __future__ import annotations
 
 import os
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from sot_tui.base import config, options, user_input
@@ -194,6 +193,8 @@ class _MergeCommand:
         passed = self._list_passed_agents() if self._args.has_option("--passed") else []
         agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*found, *passed)}
         codes, planning = [0], []
+        from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  (slow to import)
+
         with ThreadPoolExecutor(plans.PLANNING_THREADS) as pool:
             for folder, agent in agents.items():
                 if (code := self._run_pull_request_flow(agent, folder)) is None:
