@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.queue_file import StoredPrompt
     from sot_tui.fleet.values import RowSnapshot
 
+CONNECTING = "it is not ready yet"
 CONNECT_SECS = 4.0
 """How long to wait for a plugin or server to connect, after the engine or the agent starts, or its state changes."""
 SESSION_SECS = 0.5
@@ -128,14 +129,12 @@ class PromptRouter:
         report = agent.evidence.best_status_report
         is_expected = channel == PLUGIN or (channel == SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
+        now, started = self._core.home.clock.now(), agent.evidence.started
         if channel == PLUGIN and session is None and report.source == REPORT and report.state == IDLE:
-            is_expected = self._core.home.clock.now() < max(self._began + CONNECT_SECS, report.since + SESSION_SECS)
-        if (
-            is_expected
-            and not in_container
-            and self._core.home.clock.now() < max(self._began, agent.evidence.started, report.since) + CONNECT_SECS
-        ):
-            return UnavailableRoute(obstacle="it is not ready yet")
+            may_reconnect = started < self._began and now < self._began + CONNECT_SECS
+            is_expected = may_reconnect or now < report.since + SESSION_SECS
+        if is_expected and not in_container and now < max(self._began, started, report.since) + CONNECT_SECS:
+            return UnavailableRoute(obstacle=CONNECTING)
         if row is None:
             folder = (session.account if session else "") or catalog.get_agent_definition(key).default_folder(
                 self._core.environ

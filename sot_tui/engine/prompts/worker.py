@@ -15,7 +15,7 @@ from sot_tui.engine.prompts.continue_records import ContinueRecords
 from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
 from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
-from sot_tui.engine.prompts.routes import SETTLE_SECS, PromptRouter
+from sot_tui.engine.prompts.routes import CONNECTING, SETTLE_SECS, PromptRouter
 from sot_tui.fleet import evidence
 from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
@@ -37,6 +37,7 @@ RESET_MARGIN_SECS = 3.0
 _EXIT_COMMANDS = frozenset({"/exit", "/quit"})
 _COMMANDS_WITHOUT_USAGE = frozenset({"/model", "/login", "/logout", "/usage", "/status", "/rename", *_EXIT_COMMANDS})
 _EXIT_SECS, _EXIT_POLL_SECS = 10.0, 0.1
+_CONNECT_POLL_SECS = 0.1
 _OVERTAKEN = "you typed in its terminal while a prompt waited, so that was not sent"
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
 
@@ -165,7 +166,7 @@ class PromptQueueWorker:
             return TICK_SECS
         if readiness.obstacle:
             await self._clear_way(agent)
-            return RETRY_SECS
+            return _CONNECT_POLL_SECS if readiness.obstacle == CONNECTING else RETRY_SECS
         if (remaining := max(self._not_before, self._turn_end_deadline) - self._clock.monotonic()) > 0:
             return remaining
         return await self._deliver_prompt(agent, prompt_route, prompt)
