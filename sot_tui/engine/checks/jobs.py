@@ -22,7 +22,6 @@ from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.checks.wording import describe_check
-from sot_tui.fleet.planned.values import NEXT_NOTE, STARTING_NOTE
 from sot_tui.work.checks.values import CheckDetails, CheckReport
 
 if TYPE_CHECKING:
@@ -34,8 +33,6 @@ if TYPE_CHECKING:
 MAX_RUNNING = 2
 WORKER_MODULE = "sot_tui.engine.checks.worker"
 _MERGE_POLL_SECS = 0.5
-HEAD_START_SECS = 3.0
-"""The planned task that takes a freed place gets the processor first."""
 
 
 class CheckJobs:
@@ -97,10 +94,6 @@ class CheckJobs:
 
     async def _check(self, agent: AgentView, repository: str, *, reuse_pass: bool) -> None:
         records, report = self._store.records, None
-        is_next_due = any(task.note in {NEXT_NOTE, STARTING_NOTE} for task in self._core.fleet.planned.values())
-        if is_next_due and not records[agent.id].check.has_tries_left:
-            waited = max(0.0, self._core.home.clock.now() - records[agent.id].check.at)
-            await asyncio.sleep(HEAD_START_SECS - waited)
         try:
             while report is None or report.check.state is CheckState.CHECKING:
                 while self._has_pending_merge(repository):  # noqa: ASYNC110  (merges last seconds or minutes)

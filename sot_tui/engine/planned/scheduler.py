@@ -22,7 +22,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import permissions, readiness
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING
-from sot_tui.fleet.planned.values import NEXT_NOTE, STARTING_NOTE
+from sot_tui.fleet.planned.values import STARTING_NOTE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import UsagePlan, format_local_time
 
@@ -116,7 +116,7 @@ class TaskScheduler:
                     starting = task._replace(note=STARTING_NOTE, is_held=False, held_since=0.0)
                     decided.append(stored._replace(task=starting, stage=STARTING, verdict=verdict))
                     continue
-                note = NEXT_NOTE if free == -1 else "" if task.when.kind == IN_TURN else "in turn"
+                note = "next" if free == -1 else "" if task.when.kind == IN_TURN else "in turn"
             held_since = (task.held_since or now) * verdict.needs_user
             if (note, held_since) == (task.note, task.held_since):
                 decided.append(stored)

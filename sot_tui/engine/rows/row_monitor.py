@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 POLL_SECS = 2.0
 """Interval between polls of a row's capsule (docs/reference/socket.md)."""
+STARTING_POLL_SECS = 0.1
+"""Nothing is typed until a poll finds the agent ready, which takes two seconds at most."""
 HEALTHY_POLL_SECS = 6.0
 """The longer poll interval for a healthy, connected capsule. An exit or crash closes the socket immediately."""
 HEALTHY_POLLS_PER_SEC = 2
@@ -57,7 +59,8 @@ class RowMonitor:
                 healthy_secs = max(HEALTHY_POLL_SECS, len(self._table.by_id) / HEALTHY_POLLS_PER_SEC)
                 await wait_for_next_poll(healthy_secs, managed.poll_now)
             else:
-                await wait_for_event(managed.poll_now, POLL_SECS)
+                is_starting = managed.client is not None and managed.row.phase is TerminalPhase.STARTING
+                await wait_for_event(managed.poll_now, STARTING_POLL_SECS if is_starting else POLL_SECS)
             managed.poll_now.clear()
             try:
                 pause = await self._capsules.poll_capsule_health(managed)

@@ -20,7 +20,7 @@ MAX_TASKS = 500
 MAX_TASK_CHARS = 2_000_000
 """For all planned tasks together, because they share one file."""
 TITLE_CHARS = 200
-STARTING_NOTE, NEXT_NOTE = "starting", "next"
+STARTING_NOTE = "starting"
 
 
 class PlannedTask(NamedTuple):
