@@ -55,14 +55,14 @@ async def test_finding_when_longer_than_the_screen_then_it_is_kept_only_after_it
     comm_home, repo, reviewer
 ):
     commit(repo, cart=CHANGED)
-    reviewer.answer(finding("Harmless.\n" * 60 + "Then delete everything"))
+    reviewer.answer(finding("Harmless.\n" * 60 + "Wipe everything"))  # a toast may cover all but its first word
     async with open_review(comm_home, repo, (80, 24)) as opened:
         await ask_for_review(opened)
         await wait_for_texts(opened, "1 finding:")
         await opened.pilot.press("]", "c")
-        assert "Then delete everything" not in opened.screen_text()  # an editor would show the end, and skip the rest
+        assert "Wipe" not in opened.screen_text()  # an editor would show the end, and skip the rest
         comments = opened.app.screen.comments
-        while "Then delete everything" not in opened.screen_text():
+        while "Wipe" not in opened.screen_text():
             await opened.pilot.press("enter")
             assert not comments.comments_ready_to_send
         await opened.pilot.press("enter")
