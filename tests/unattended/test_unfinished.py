@@ -5,9 +5,9 @@ import time
 
 import pytest
 
-from sot_tui.agents.report import WORKING, BackgroundTask
+from sot_tui.agents.report import BLOCKED, WORKING, BackgroundTask
 from sot_tui.agents.transcripts.summaries.wording import quote_ending
-from sot_tui.base.git.check import TurnEnd, WorkDoubts
+from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.current import list_passed_agents
 from sot_tui.fleet.checks.turn_end import read_turn_end
@@ -139,3 +139,11 @@ def test_unfinished_task_is_not_counted_or_merged_as_passed_and_holds_its_follow
     assert (verdict.is_met, verdict.obstacle) == (not reason, reason and f"tax {reason}")
     assert list_passed_agents(fleet, agent.check.repository, NOW) == [agent] * (not reason)
     assert morning.format_counts(morning.list_results(fleet, fleet.absence, NOW)) == [summary]
+
+
+def test_task_that_already_asked_when_the_user_left_is_in_the_summary():
+    fleet = Night([("tax", "Round tax", "+ Done", "")]).fleet
+    (key,), (row,) = fleet.sessions, fleet.rows.values()
+    row = row._replace(report=row.report._replace(state=BLOCKED, since=fleet.absence.since - 60))
+    fleet = fleet._replace(rows={row.id: row}, checks={key: fleet.checks[key].without_result(CheckState.AFTER_TURN)})
+    assert morning.format_counts(morning.list_results(fleet, fleet.absence, NOW)) == ["1 asks"]

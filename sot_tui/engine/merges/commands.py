@@ -186,7 +186,10 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
     message = await _run_task_in_worker(context, str, command.asker, task="undo", command=command)
-    if count := await merged_tasks.resume_undone_tasks(context, command.commit, command.asker):
+    # Only where worktrees were restored has the plan said that agents are resumed.
+    if RESUME_HINT in message and (
+        count := await merged_tasks.resume_undone_tasks(context, command.commit, command.asker)
+    ):
         message = message.replace(RESUME_HINT, f"{count} task{'s are' if count > 1 else ' is'} listed again")
     await queue.mark_merge_undone(command.commit, message)
     return CommandOutcome(good=True, sentence=message)

@@ -77,14 +77,14 @@ def resolve(reader: GitReader, sides: tuple[str, str, str], by_git: MergedTree, 
 
 def read_blobs(reader: GitReader, blobs: Sequence[str]) -> list[str]:
     """Return the text of each blob, and "" for an empty name. Raises UnreadableError."""
-    rest, texts = reader.read_output_bytes("cat-file", "--batch", stdin="\n".join(filter(None, blobs)).encode()), []
-    for blob in blobs:
-        header, _, rest = rest.partition(b"\n") if blob else (b"0", b"", b"\n" + rest)
+    names, texts = list(filter(None, blobs)), {"": ""}
+    rest = reader.read_output_bytes("cat-file", "--batch", stdin="\n".join(names).encode())
+    for name in names:
+        header, _, rest = rest.partition(b"\n")
         if not (size := header.rpartition(b" ")[2]).isdigit():
-            raise UnreadableError(f"git does not have the file {blob}")
-        texts.append(os.fsdecode(rest[: int(size)]))
-        rest = rest[int(size) + 1 :]
-    return texts
+            raise UnreadableError(f"git does not have the file {name}")
+        texts[name], rest = os.fsdecode(rest[: int(size)]), rest[int(size) + 1 :]
+    return [texts[blob] for blob in blobs]
 
 
 def _list_files(reader: GitReader, tree: str, paths: Sequence[str]) -> dict[str, str]:

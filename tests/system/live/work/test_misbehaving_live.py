@@ -1,5 +1,7 @@
 """A night with real agents that misbehave, and no dashboard."""
 
+import re
+
 import pytest
 
 from tests.support.machine import until
@@ -55,6 +57,8 @@ def test_only_a_finished_task_passes_and_starts_its_follower(night, open_dashboa
     window = open_dashboard(120, 40)
     window.wait_for_text("1 passed  1 asks  2 unfinished  1 did not start")
     window.wait_for_text("Northpay")
+    for line in ("◆ .*ponders", "■ .*idles", "■ .*deletes", "✓ .*works"):
+        window.until(lambda line=line: re.search(line, window.text()), line)
 
 
 def test_codex_when_a_command_outlives_its_turn_then_only_a_server_passes(night):
