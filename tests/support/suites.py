@@ -10,6 +10,8 @@ ENTRIES = dict.fromkeys(_TABLE["slow"], True) | dict.fromkeys([*_TABLE["quick"],
 
 
 def is_slow(test_id, markers, entries=ENTRIES):
+    if "guard" in markers:
+        return False
     name = test_id.partition("[")[0]
     while name and name not in entries:
         name = name.rpartition("::" if "::" in name else "/")[0]
