@@ -1,0 +1,235 @@
+"""A made-up machine for tests of agents' states: real files, but a table of processes, a fake clock and no threads."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import selectors
+from contextlib import asynccontextmanager, closing
+from functools import wraps
+from pathlib import Path
+from types import SimpleNamespace
+
+from sot_tui.agents.report import REPORT, StatusReport
+from sot_tui.agents.sessions.discovery import SessionScanner
+from sot_tui.base import processes
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.process_backends.interface import ProcessStatus
+from sot_tui.engine import core as engine_core
+from sot_tui.fleet.values import Agent, Fleet, RegistryReadResult, RegistryReadStatus, RowSnapshot
+from tests.support.fake_system import EPOCH, FakeMachine, JumpingClock
+from tests.support.mailbox import mail_home
+
+NOW = EPOCH
+LIMIT = "You've hit your 5-hour limit"
+
+
+def stamp(offset=0.0):
+    return format_timestamp(NOW + offset)
+
+
+def make_row(state="idle", name="r", says="", since=-100.0, **fields):
+    """Return a terminal in /work/NAME whose Claude Code has reported `state`."""
+    report = StatusReport(state, says, REPORT if state else "", NOW + since)
+    row = RowSnapshot(name, name, name, f"/work/{name}", "claude", "ready", report=report, is_agent=True)
+    return row._replace(**fields)
+
+
+def make_entry(handle="h", **fields):
+    return Agent(handle, "box", root="/p", last_seen=stamp(), status_at=stamp(-100))._replace(**fields)
+
+
+def make_fleet(*parts, **fields):
+    """Return a fleet with these terminals and registry entries."""
+    return Fleet(
+        host="box",
+        rows={part.id: part for part in parts if isinstance(part, RowSnapshot)},
+        agents={part.handle: part for part in parts if isinstance(part, Agent)},
+        registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW),
+    )._replace(**fields)
+
+
+class ProcessTable:
+    """Stands in for /proc."""
+
+    def __init__(self, home):
+        self.machine, self._home, self._entries = FakeMachine(), home, {}
+        self.own = self.machine.start()
+        self.lock_holders = {}
+        """The pid by path, or None if the system does not tell."""
+        self.add(self.own.pid(), "sot-tui")
+
+    def add(self, pid, *argv, parent=0, cwd="/p", terminal="", age=1000.0, start="7", hidden=False, **environ):
+        """Start a process. A `hidden` one withholds its environment."""
+        self.machine.running.setdefault(pid, start)
+        environ = None if hidden else {"HOME": self._home, **environ}
+        self._entries[pid] = SimpleNamespace(
+            argv=list(argv), parent=parent, cwd=cwd, terminal=terminal, age=age, environ=environ
+        )
+
+    def run_below(self, parent):
+        """Make the tested code a child of this process."""
+        self._entries[self.own.pid()].parent = parent
+
+    def end(self, pid):
+        self.machine.end(pid)
+        del self._entries[pid]
+
+    def _get(self, pid):
+        if pid not in self._entries:
+            raise ProcessLookupError
+        return self._entries[pid]
+
+    def list_pids(self):
+        return list(self._entries)
+
+    def read_process_status(self, pid):
+        return ProcessStatus(self._get(pid).parent, "x")
+
+    def read_owner_uid(self, _pid):
+        return os.geteuid()
+
+    def read_process_age_secs(self, pid):
+        return self._get(pid).age
+
+    def read_arguments(self, pid):
+        return self._get(pid).argv
+
+    def read_environment(self, pid):
+        if self._get(pid).environ is None:
+            raise PermissionError
+        return self._get(pid).environ
+
+    def read_executable(self, pid):
+        return self._get(pid).argv[0]
+
+    def read_cwd(self, pid):
+        return self._get(pid).cwd
+
+    def find_terminal_of_stdin(self, pid):
+        return self._get(pid).terminal
+
+    def list_children(self, _pid):
+        return []
+
+    def find_lock_holders(self, files, _candidates):
+        if self.lock_holders is None:
+            raise PermissionError
+        return {path: pid for path, pid in self.lock_holders.items() if path in files}
+
+
+class InlineExecutor:
+    """Runs blocking work at once, in the caller's thread."""
+
+    def __init__(self, *_):
+        pass
+
+    async def run(self, function, /, *args, **kwargs):
+        await asyncio.sleep(0)
+        return function(*args, **kwargs)
+
+    def close(self):
+        pass
+
+
+class StateScene:
+    """One user's home folder, comm home and processes."""
+
+    def __init__(self, folder, monkeypatch):
+        self.folder, self.user_home, self._monkeypatch, self._writes = folder, folder / "home", monkeypatch, 0
+        self.user_home.mkdir()
+        self.environ = {
+            "HOME": str(self.user_home),
+            "PATH": f"{folder}/bin",
+            "XDG_RUNTIME_DIR": os.environ["XDG_RUNTIME_DIR"],
+        }
+        self.clock, self.processes = JumpingClock(), ProcessTable(str(self.user_home))
+        self.home = mail_home(folder / "comm", clock=self.clock, procs=self.processes.own)
+        monkeypatch.setattr(processes, "_select_backend", lambda: self.processes)
+
+    def write(self, path, *lines, at=0.0):
+        """Write lines of text or JSON to a file that was modified at `NOW + at`. A relative path is in `~`."""
+        path = self.user_home / path
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("".join(f"{line if isinstance(line, str) else json.dumps(line)}\n" for line in lines))
+        self._writes += 1  # readers notice a change by its time
+        os.utime(path, ns=(int((NOW + at) * 1e9) + 1000 * self._writes,) * 2)
+        return path
+
+    def write_program(self, name, script):
+        path = self.write(self.folder / "bin" / name, "#!/bin/sh", script)
+        path.chmod(0o755)
+        return str(path)
+
+    def write_registry(self, **entries):
+        agents = {handle: {"host": "box", "last_seen": stamp(-30), **fields} for handle, fields in entries.items()}
+        self.write(self.home.registry_path, {"protocol_version": 1, "agents": agents})
+
+    def read_registry(self):
+        return json.loads(Path(self.home.registry_path).read_text())["agents"]
+
+    def write_inbox(self, handle, *texts, sender="peer"):
+        frames = ({"from": sender, "to": handle, "repo": "r", "msg": text, "ts": stamp()} for text in texts)
+        self.write(self.home.inbox_path(handle), *frames)
+
+    def open_scanner(self):
+        return closing(SessionScanner(self.home, self.environ))
+
+    def scan(self):
+        with self.open_scanner() as scanner:
+            return scanner.scan_sessions()
+
+    def make_core(self, fleet, stand_ins=(), **settings):
+        """Return an engine's core without threads. `stand_ins` replaces components, by what creates them."""
+        for name in ("SingleThreadExecutor", "GrowingThreadPool"):
+            self._monkeypatch.setattr(engine_core, name, InlineExecutor)
+        core = engine_core.EngineCore(self.home, self.environ, fleet)
+        core._components.update(stand_ins)
+        config = core.settings.config
+        core.settings.config = config._replace(values={**config.values, **settings})
+        return core
+
+
+def read_log(core):
+    return "\n".join(line.text for line in core.event_buffer.get_lines_after(0))
+
+
+class _JumpingSelector(selectors.DefaultSelector):
+    def __init__(self, clock):
+        super().__init__()
+        self._clock = clock
+
+    def select(self, timeout=None):
+        ready = super().select(0)
+        if not ready and timeout != 0:
+            assert timeout is not None, "every task waits for ever"
+            self._clock.advance(max(timeout, 1e-6))
+        return ready
+
+
+def in_fake_time(test):
+    """Run an async test on a loop that advances the clock of its `scene` instead of waiting."""
+
+    @wraps(test)
+    def run(**fixtures):
+        clock = fixtures["scene"].clock
+        loop = asyncio.SelectorEventLoop(_JumpingSelector(clock))
+        loop.time = clock.monotonic
+        with asyncio.Runner(loop_factory=lambda: loop) as runner:
+            runner.run(test(**fixtures))
+
+    return run
+
+
+@asynccontextmanager
+async def running(service, *args):
+    """Run one of the engine's services during the block, and raise what it raises."""
+    task = asyncio.create_task(service(*args, lambda: None))
+    try:
+        yield task
+    finally:
+        task.cancel()
+        await asyncio.wait([task])
+    if not task.cancelled():
+        task.result()
