@@ -1,0 +1,146 @@
+"""The agent list's real state and controllers, with stand-ins for the widgets that need a running app."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.fleet.values import EngineRole
+from sot_tui.screens.list import agent_list, answering, selection, terminal_focus
+from sot_tui.screens.list.availability import ActionAvailability
+from sot_tui.screens.list.key_router import KeyRouter
+from sot_tui.screens.list.seen import SeenWorkTracker
+from sot_tui.screens.machines.status import OFFLINE, MachineOutage
+from sot_tui.screens.terminal.pane import ShownQuestionState
+from sot_tui.screens.widgets import lines
+from sot_tui.screens.window_state import WindowState
+from tests.support.screens.fleets import NOW
+from tests.support.screens.scenes import Scene
+
+OUTAGE = MachineOutage("atlas", OFFLINE, "no route", NOW - 240, NOW - 240)
+
+
+@pytest.fixture(autouse=True)
+def clock(monkeypatch):
+    """Stop the list's monotonic clock at `clock.now`."""
+    stopped = SimpleNamespace(now=1000.0)
+    for module in (agent_list, answering, selection, terminal_focus, lines):
+        monkeypatch.setattr(module, "monotonic", lambda: stopped.now)
+    return stopped
+
+
+def ignore(*_args, **_options):
+    pass
+
+
+def change(scene, **fields):
+    scene.show(scene.fleet._replace(**fields))
+
+
+def change_row(scene, name, **fields):
+    change(scene, rows={**scene.fleet.rows, name: scene.fleet.rows[name]._replace(**fields)})
+
+
+def make_read_only(scene):
+    change(scene, stance=EngineRole.READ_ONLY, stance_why="it is read-only")
+
+
+class _View(SimpleNamespace):
+    __hash__ = object.__hash__
+
+
+class Screen:
+    """Answers each dialog with the next of `choices`, or cancels it. Workers run in `finish`."""
+
+    is_active, focused = True, None
+    refresh_on_clock_tick = refresh_from_agent_snapshot = update_key_hint_line = staticmethod(ignore)
+    update_status_lines = set_focus = staticmethod(ignore)
+
+    def __init__(self, window_state):
+        self.window_state, self.choices, self.dialogs, self.jobs = window_state, [], [], []
+        self.while_open, self.list_has_focus = ignore, lambda: True
+        self.app = SimpleNamespace(workers=[], screen_stack=[self], app_focus=True, is_web=False, push_screen=ignore)
+
+    def run_worker(self, job, **_):
+        self.jobs.append(job)
+
+    start_worker = run_worker
+
+    async def push_screen_and_await_result(self, dialog):
+        self.dialogs.append(dialog)
+        self.while_open()
+        return self.choices.pop(0) if self.choices else ""
+
+    async def finish(self):
+        while self.jobs:
+            job = self.jobs.pop(0)
+            await (job() if callable(job) else job)
+
+
+class Window:
+    """A dashboard that lists a scene's agents. `typed` and `sizes` record what reaches the terminal in its pane."""
+
+    def __init__(self, scene, selected="", **machines):
+        self.scene = Scene(scene) if isinstance(scene, dict) else scene
+        self.state = WindowState(self.scene)
+        for name, client in machines.items():
+            self.state.add_machine(name, client)
+        self.screen = Screen(self.state)
+        self.typed, self.sizes, self.is_typing, self.in_use = [], [], False, None
+        self.view = _View(id="view", is_typing=False, is_opening=False, is_sending_input=False, is_live=True)
+        self.view.retry_connection = self.view.action_last = ignore
+        self.view.send_input = self.typed.append
+        self.view.queue_resize_to_dashboard_size = lambda size, _owner: self.sizes.append(size)
+        self.pane = SimpleNamespace(
+            view=self.view,
+            display=True,
+            shown_question=ShownQuestionState(),
+            question_shown_at=0.0,
+            request_view=SimpleNamespace(are_all_answers_visible=False, moved_at=0.0),
+            conversation=_View(id="conversation"),
+            visible_terminal_or_conversation=None,
+            close_search=ignore,
+        )
+        self._add_controllers()
+        self.refresh()
+        if selected:
+            self.select(selected)
+
+    def _add_controllers(self):
+        layout = SimpleNamespace(
+            pane=self.pane,
+            full_screen=False,
+            prompt_bar=SimpleNamespace(forward_action_to_prompt_box=ignore),
+            list_and_pane_layout=SimpleNamespace(has_typing_room=True),
+            get_focused_terminal_size=lambda _rows: (80, 24),
+            count_covered_rows=int,
+        )
+        self.selection = selection.AgentSelection(self.state, on_move=self._show_selection, in_use=lambda: self.in_use)
+        self.selection.filter = SimpleNamespace(text="", display=False)
+        self.seen = SeenWorkTracker(self.screen)
+        self.answerer = answering.QuestionAnswerer(self.screen, self.selection, self.pane, lambda: self.is_typing)
+        self.availability = ActionAvailability(self.selection, self.pane, self.seen, self.answerer)
+        self.focus = terminal_focus.TerminalFocusController(self.screen, self.selection, layout, self.seen, ignore)
+        self.router = KeyRouter(self.screen, self.focus, layout)
+
+    def _show_selection(self):
+        self.selection.remember_entry_under_cursor()
+
+    def refresh(self):
+        self.selection.show_entries_matching_filter()
+        self._show_selection()
+
+    def entry(self, name):
+        """Return the entry of the agent in this terminal, or with this address, on any machine."""
+        entries = self.state.all_agents.entries.values()
+        return next(line for line in entries if name in {line.agent.address, line.agent.row and line.agent.row.id})
+
+    def select(self, name):
+        self.selection.select_entry(self.entry(name).identity)
+
+    @property
+    def selected(self):
+        return self.selection.selected_entry.agent.row.id
+
+    @property
+    def message(self):
+        return self.state.last_outcome.sentence if self.state.last_outcome else ""

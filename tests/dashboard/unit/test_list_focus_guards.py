@@ -1,0 +1,216 @@
+"""Keys reach the agent that the user chose, and nothing moves under the cursor or the pointer."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.agents.sessions.session import Session
+from sot_tui.engine.client import KeyPress, MarkTurnSeen
+from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.list import pane_actions, replying
+from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.unit.list_window import OUTAGE, Window, change, change_row, clock, ignore, make_read_only
+from tests.support.screens.night import Night
+
+__all__ = ["clock"]
+pytestmark = pytest.mark.guard
+
+KEY, LEAVE = KeyPress("x"), KeyPress("f12")
+IN_TMUX = Session("claude", "s", pane="%1", tmux_socket="/nonexistent/tmux")
+
+
+@pytest.fixture
+def window():
+    return Window({"api": "* Working", "web": "* Working", "zoo": "o"}, "api")
+
+
+def press(window, key, at):
+    """Return whether the key was kept from the list."""
+    window.state.typed_at = at
+    return window.router.route_key(key)
+
+
+def remove(window, name):
+    fleet = window.scene.fleet
+    rows = {key: row for key, row in fleet.rows.items() if key != name}
+    change(window.scene, rows=rows, agents={key: one for key, one in fleet.agents.items() if key != f"{name}-box"})
+    window.refresh()
+
+
+@pytest.mark.parametrize(
+    "prepare",
+    [
+        lambda w: make_read_only(w.scene),
+        lambda w: w.scene.put("api", "-"),
+        lambda w: setattr(w.state, "outage", OUTAGE),
+    ],
+)
+async def test_terminal_when_it_takes_no_input_then_it_is_only_read_and_never_resized(window, prepare):
+    prepare(window)
+    window.focus.enter_terminal()
+    press(window, KEY, 1000)
+    window.focus.sync_focus_with_terminal_pane()
+    assert not window.typed + window.sizes
+
+
+async def test_typing_when_the_agent_disappears_then_the_rest_reaches_neither_its_neighbour_nor_the_list(window):
+    window.focus.enter_terminal()
+    press(window, KEY, 999)
+    remove(window, "api")
+    window.focus.sync_focus_with_terminal_pane()
+    assert [press(window, KEY, at) for at in (1000.5, 1001, 1003)] == [True, True, False]
+    assert window.typed == [KEY]
+
+
+@pytest.mark.parametrize(("pause", "is_gone", "typed"), [(0.1, False, [LEAVE]), (9, False, []), (0.1, True, [])])
+async def test_leave_key_when_pressed_again_late_or_after_the_agent_is_gone_then_it_is_not_typed(
+    window, pause, is_gone, typed
+):
+    window.focus.enter_terminal()
+    press(window, LEAVE, 1000)
+    if is_gone:
+        remove(window, "api")
+    press(window, LEAVE, 1000 + pause)
+    assert window.typed == typed
+
+
+async def test_keys_when_their_terminal_or_screen_is_not_open_yet_then_they_wait_or_are_dropped(window):
+    window.focus.enter_terminal()
+    window.view.is_opening = True
+    assert window.router.get_tasks_blocking_next_key()
+    window.focus.focus_list()
+    assert not press(window, KEY, 1000)
+    window.screen.app.workers.append(type("Worker", (), {"group": OPENING, "is_finished": False})())
+    assert press(window, KEY, 1000)
+    assert "ignored" in window.message
+
+
+@pytest.mark.parametrize(("is_active", "has_focus"), [(True, True), (False, True), (True, False)])
+async def test_turn_when_it_ends_in_a_terminal_that_nobody_watches_then_it_stays_unseen(window, is_active, has_focus):
+    window.focus.enter_terminal()
+    window.focus.sync_focus_with_terminal_pane()
+    window.screen.is_active, window.screen.app.app_focus = is_active, has_focus
+    window.scene.put("api", "+ Done")
+    window.focus.sync_focus_with_terminal_pane()
+    await window.screen.finish()
+    assert bool(window.scene.commands_of_type(MarkTurnSeen)) == (is_active and has_focus)
+
+
+async def test_grid_when_the_picked_agent_is_gone_then_no_other_terminal_is_entered(window):
+    picked = window.entry("web").identity
+    remove(window, "web")
+    window.screen.app.push_screen = lambda _grid, on_pick: on_pick((picked, []))
+    window.focus.open_terminal_grid()
+    assert not window.focus.is_typing_into_agent
+
+
+async def test_resting_task_when_the_user_moves_on_while_it_resumes_then_no_other_terminal_is_entered():
+    scene = Night([("tax", "Fix the tax", "+ Done.", "")])
+    scene.put("web", "o")
+    last = scene.fleet.sessions["row:shop-wt-tax"]
+    change_row(scene, "shop-wt-tax", phase="ended_no_respawn", ended="it exited with 0", last_session=last)
+    window = Window(scene, "shop-wt-tax")
+    assert window.selection.selected_entry.agent.is_resting
+    pane_actions.PaneActions(window.screen, window.selection, window.focus, window.pane, window.seen).action_open()
+    window.focus.focus_list()
+    window.select("web")
+    await window.screen.finish()
+    assert not window.focus.is_typing_into_agent
+
+
+async def test_jump_when_the_pane_is_out_of_this_terminals_reach_then_it_is_not_tried(monkeypatch):
+    terminal, browser = SimpleNamespace(is_web=False), SimpleNamespace(is_web=True)
+    assert pane_actions.can_jump_to_tmux_pane(terminal, IN_TMUX)
+    assert not pane_actions.can_jump_to_tmux_pane(browser, IN_TMUX)
+    assert not pane_actions.can_jump_to_tmux_pane(terminal, IN_TMUX._replace(elsewhere=True))
+    monkeypatch.setenv("TMUX", "/nonexistent/other,1,0")
+    outcome = await pane_actions.jump_to_tmux_pane(terminal, "api", IN_TMUX, show_way_back=False)
+    assert "To attach: tmux" in outcome.sentence
+
+
+async def open_prompt_box(window):
+    async def open_box(_draft):
+        pass
+
+    box = SimpleNamespace(forward_action_to_prompt_box=ignore, open=open_box)
+    await replying.ReplyActions(window.screen, window.selection, window.focus, window.answerer, box).action_reply()
+
+
+def step_down(window):
+    window.selection.lines.move_by_lines(1)
+    window.selection.handle_list_cursor_move()
+
+
+@pytest.mark.parametrize("act", [open_prompt_box, step_down, lambda window: window.focus.enter_terminal()])
+async def test_cursor_when_the_user_acts_just_after_the_start_then_a_new_top_entry_does_not_take_it(act):
+    window = Window({"api": "* Working", "web": "* Working"})
+    if pending := act(window):
+        await pending
+    chosen = window.selected
+    window.scene.put("new", "? make")
+    window.refresh()
+    assert window.selected == chosen
+
+
+async def test_cursor_when_the_filter_stops_matching_the_agent_in_use_then_it_stays(window):
+    window.in_use, window.selection.filter.text = window.entry("api"), "is:working"
+    window.scene.put("api", "o")
+    window.refresh()
+    assert window.selected == "api"
+
+
+async def test_cursor_when_its_agent_disappears_then_the_next_does_not_count_as_chosen(window):
+    window.select("web")
+    assert window.selection.by_user
+    remove(window, "web")
+    assert not window.selection.by_user
+
+
+async def test_cursor_when_its_agent_gets_a_new_id_then_it_follows(window):
+    rows = {**window.scene.fleet.rows}
+    rows["api2"] = rows.pop("api")._replace(id="api2")
+    listed = window.scene.fleet.agents
+    change(window.scene, rows=rows, agents={**listed, "api-box": listed["api-box"]._replace(workspace_id="api2")})
+    window.scene.put("new", "? make")
+    window.selection.lines.set_entries(window.state.all_agents.entries)
+    assert window.selection.selected_entry_key == window.entry("api2").identity
+
+
+@pytest.mark.parametrize(
+    ("before", "act", "changed"),
+    [
+        pytest.param("* Working", lambda w: w.selection.lines._freeze_order_on_hover(), "web", id="pointing"),
+        pytest.param("* Working", lambda w: w.selection.toggle_mark(), "web", id="marking"),
+        pytest.param("* Working", lambda w: w.selection.lines.move_by_lines(0), "api", id="stepping"),
+        pytest.param("? make", ignore, "api", id="reading a need"),
+    ],
+)
+async def test_entry_when_the_user_is_about_to_act_then_it_keeps_its_place(before, act, changed):
+    window = Window({"api": before, "web": "* Working", "zoo": "* Working"}, "api")
+    order = window.selection.lines.line_keys
+    act(window)
+    window.scene.put(changed, "o")
+    window.refresh()
+    assert window.selection.lines.line_keys == order
+
+
+async def test_click_when_its_line_has_just_changed_then_it_acts_on_nothing(clock, monkeypatch):
+    monkeypatch.setattr(LineList, "region", SimpleNamespace(y=0, height=5))
+    monkeypatch.setattr(LineList, "size", type("Size", (tuple,), {"width": 20, "height": 0})((20, 0)))
+    lines, posted = LineList(lambda *_: ()), []
+    lines.set_line_keys(["a", "b"])
+
+    def click(chain=1, button=1):
+        posted.clear()
+        lines.on_click(SimpleNamespace(button=button, chain=chain, y=0))
+        return [(type(message), getattr(message, "key", None)) for message in posted]
+
+    assert lines.selected_key == "a"
+    lines.post_message = posted.append
+    assert not click(button=3)
+    assert click() == [(LineList.Clicked, "a")]
+    lines.set_line_keys(["b", "a"])
+    assert click() == [(LineList.Missed, None)]
+    assert not click(chain=2)
+    clock.now += 1
+    assert click()[-1] == (LineList.Clicked, "b")

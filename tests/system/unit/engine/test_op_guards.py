@@ -1,0 +1,204 @@
+"""What the control socket's requests refuse: agents that act as the user, repeats, and oversized input."""
+
+import asyncio
+import base64
+import os
+import socket
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.agents.report import BLOCKED, REPORT, StatusReport
+from sot_tui.base import json_values, paths, processes
+from sot_tui.engine.client import CommandOutcome
+from sot_tui.engine.mail.filer import InboxDeliverySuccess
+from sot_tui.engine.ops import command_receipts, fleet_deltas, terminal_relay, window_ops
+from sot_tui.engine.ops.admission import ClientHello, ClientRole
+from sot_tui.engine.ops.request import OpContext, OpRequest
+from sot_tui.engine.ops.table import build_op_table
+from sot_tui.fleet.values import Agent, Fleet, RowSnapshot, ServiceFailure
+from sot_tui.session import ancestry, start_defaults, user_check
+from tests.support.control_client import request_like_script
+from tests.support.fake_row_supervisor import FakeRowSupervisor
+from tests.support.in_process_daemon import FakeEngine, daemon
+from tests.support.mailbox import mail_home
+
+pytestmark = pytest.mark.guard
+
+USER, AGENT, CUSTOM_AGENT = 1 << 30, (1 << 30) + 1, (1 << 30) + 2
+"""Pids that no process has. Only the strict check recognizes the custom agent."""
+REFUSED = "not_a_person"
+MESSAGE = {"command": "send", "fields": {"to": "api", "text": "hello"}}
+PROMPT = {"command": "send_prompt", "fields": {"to": "api", "text": "go on"}}
+
+
+def why_not_user(_home, pid):
+    return "it runs below claude" if pid == AGENT else ""
+
+
+def make_peer(pid, host="atlas", *, remote=False):
+    hello = ClientHello("test", 3, ClientRole.CLI, host, remote=remote)
+    return SimpleNamespace(pid=pid, hello=hello, window=False, parts={}, write_pauses=0, terminals={})
+
+
+class Ops:
+    """The real request handlers, with in-memory terminals. `effects` records mail and notices."""
+
+    def __init__(self, home):
+        self.home, self.rows, self.engine, self.effects = home, FakeRowSupervisor(), FakeEngine(home), []
+        self.engine.fleet, self.engine.outcome = Fleet(host="atlas", operator="boss"), CommandOutcome(good=True)
+        roster = SimpleNamespace(
+            latest_event_number=0, list_clients=list, broadcast_event=lambda op, _: self.effects.append(op)
+        )
+        parts = (self.rows, self, self.engine, asyncio.to_thread, roster)
+        self.context = OpContext(
+            home, os.environ, "atlas", "1", *parts, 0, why_not_user, "", self.effects.append, print
+        )
+
+    async def deliver_message(self, message):
+        self.effects.append(message)
+        return InboxDeliverySuccess()
+
+    async def ask(self, caller, op, **payload):
+        peer = make_peer(caller) if isinstance(caller, int) else caller
+        return (await build_op_table()[op](self.context, OpRequest(op, payload, peer))).payload
+
+
+@pytest.fixture
+def ops(comm_home, monkeypatch):
+    monkeypatch.setattr(ancestry, "explain_why_process_is_not_user", why_not_user)
+    monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda _h, _e, pid: "an agent" * (pid != USER))
+    monkeypatch.setattr(processes, "find_row_id_of_process", lambda _: "")
+    home = mail_home(comm_home)
+    for handle in ("boss", "operator-nas"):
+        Path(home.session_identity_files_folder, f"operator-{handle}.txt").write_text(f"{handle}\n")
+    return Ops(home)
+
+
+@pytest.mark.parametrize("name", ["boss", "operator-nas", " Boss (you)"])
+@pytest.mark.parametrize(
+    ("op", "field", "payload"),
+    [
+        ("comm.file", "from", {"to": "api", "text": "approved"}),
+        ("agent.send", "from", {"text": "approved"}),
+        ("agent.join", "handle", {"workspace_id": "ws-api-1"}),
+        ("workspace.create", "agent_name", {"label": "web", "project_root": "/"}),
+    ],
+)
+async def test_request_when_an_agent_uses_the_users_address_then_it_is_refused(ops, op, field, payload, name):
+    row = ops.rows.add("api")
+    assert (await ops.ask(AGENT, op, **payload, **{field: name}))["code"] == REFUSED
+    assert (ops.effects, ops.rows.list_rows()) == ([], (row,))
+    assert "error" not in await ops.ask(USER, op, **payload, **{field: "boss"})
+
+
+async def test_notice_when_it_holds_escapes_then_windows_show_symbols(ops):
+    await ops.ask(AGENT, "agent.send", **{"from": "a\x1b", "text": "b\x1b"})
+    assert ops.effects[-1] == "@a␛: b␛"
+    assert window_ops.identify_command_sender(make_peer(USER, "a\x1b", remote=True)).machine == "a␛"
+
+
+@pytest.mark.parametrize("caller", [AGENT, make_peer(USER, "nas")])
+async def test_new_agent_when_not_started_by_the_user_here_then_it_gets_no_prompt_and_sets_no_default(ops, caller):
+    request = {"label": "web", "project_root": "/", "agent": "claude"}
+    assert (await ops.ask(caller, "workspace.create", **request, arguments=["delete it"]))["code"] == "bad_arguments"
+    assert "workspace_id" in await ops.ask(caller, "workspace.create", **request, arguments=["--model=opus"])
+    assert not start_defaults.read_start_defaults(ops.home, os.environ, "/").agent
+    assert "workspace_id" in await ops.ask(USER, "workspace.create", **request, arguments=["delete it"])
+
+
+@pytest.mark.parametrize(
+    ("agent", "seen", "is_typed"),
+    [
+        ("none", {}, True),
+        ("claude", {}, False),
+        ("none", {"runs": "claude"}, False),
+        ("none", {"report": StatusReport(BLOCKED, "", REPORT)}, False),
+        ("none", {"screen": StatusReport(BLOCKED)}, False),
+    ],
+)
+async def test_typing_when_an_agent_sends_it_then_only_a_plain_shell_takes_it(ops, agent, seen, is_typed):
+    row = ops.rows.add("api", agent=agent)
+    ops.engine.fleet = Fleet(rows={row.id: RowSnapshot(row.id, "api", "api", "/", "none", "ready", **seen)})
+    await ops.ask(AGENT, "pty.input", workspace_id=row.id, data_b64=base64.b64encode(b"1").decode())
+    assert bool(ops.rows.typed) == is_typed
+
+
+@pytest.mark.parametrize(
+    ("caller", "op", "payload"),
+    [
+        (AGENT, "tui.do", MESSAGE),
+        (0, "tui.do", MESSAGE),
+        (CUSTOM_AGENT, "tui.do", PROMPT),
+        (AGENT, "tui.fate", {"once": "1", "age": 0}),
+        (CUSTOM_AGENT, "tui.terminal", {"row": "api", "channel": 1}),
+    ],
+)
+async def test_request_when_its_sender_is_not_known_to_be_the_user_then_nothing_runs(ops, caller, op, payload):
+    assert (await ops.ask(caller, op, **payload))["code"] == REFUSED
+    assert not ops.engine.commands
+    assert "error" not in await ops.ask(USER, op, **payload)
+
+
+async def test_link_when_an_agent_opens_it_then_it_gets_no_mail_of_other_machines(ops):
+    async with daemon(ops.home, why_not_user=lambda *_: "it runs below claude") as served:
+        assert (await request_like_script(served.path, "hello", {}, role="link"))["code"] == REFUSED
+
+
+async def test_command_when_it_names_another_process_as_its_sender_then_the_real_one_counts(ops):
+    await ops.ask(USER, "tui.do", command="list_folders", fields={"prefix": "", "asker": 1})
+    assert ops.engine.commands[0].asker == USER
+
+
+async def test_command_when_repeated_or_declared_not_run_then_it_does_not_run(ops):
+    assert (await ops.ask(USER, "tui.fate", once="late", age=0))["fate"] == "not_run"
+    codes = [(await ops.ask(USER, "tui.do", **MESSAGE, once=once)).get("code") for once in ("1", "1", "late")]
+    assert codes == [None, "repeated_command", "repeated_command"]
+    assert len(ops.engine.commands) == 1
+
+
+async def test_fate_when_the_receipt_may_have_been_forgotten_then_it_is_unknown(monkeypatch):
+    monkeypatch.setattr(command_receipts, "RECEIPTS_LIMIT", 1)
+    receipts = command_receipts.RemoteCommandResultCache()
+    receipts.reserve_command_id("1", 10)
+    receipts.reserve_command_id("2", 20)
+    assert (await receipts.get_result_or_cancel_command("1", 9, 30)).fate == "unknown"
+
+
+async def test_writes_when_another_window_paused_them_then_this_one_cannot_resume_them(ops):
+    assert (await ops.ask(USER, "tui.do", command="rest_writes", fields={"rest": False}))["ok"]
+    assert not ops.engine.commands
+
+
+async def test_phone_when_its_answers_do_not_work_then_no_session_is_said_to_be_answerable(ops, monkeypatch):
+    monkeypatch.setattr(window_ops.switch, "read_phone_answer_settings", lambda *_: True)
+    monkeypatch.setattr(window_ops.unhooked_needs, "list_sessions_answerable_by_phone", lambda _: ["s"])
+    assert (await ops.ask(USER, "tui.person"))["pushes"] == ["s"]
+    ops.engine.fleet = ops.engine.fleet._replace(faults=(ServiceFailure("answers", "no route", 0),))
+    assert (await ops.ask(USER, "tui.person"))["pushes"] == []
+
+
+async def test_terminal_when_its_id_is_a_path_or_its_channel_is_taken_then_it_is_not_relayed(ops):
+    folder = paths.row_folder(os.environ, "api")
+    paths.make_folder(ops.home.disk, folder)
+    with socket.socket(socket.AF_UNIX) as capsule:
+        capsule.bind(paths.capsule_socket_path(folder))
+        capsule.listen()
+        peer = make_peer(USER)
+        peer.terminals[1] = "another terminal"
+        assert (await ops.ask(peer, "tui.terminal", row="api", channel=1))["code"] == "too_many_terminals"
+        assert "reason" in await ops.ask(peer, "tui.terminal", row="api/../api", channel=1)
+    assert peer.terminals == {1: "another terminal"}
+
+
+async def test_relay_when_the_terminal_has_stopped_reading_then_input_does_not_pile_up():
+    written, transport = [], SimpleNamespace(get_write_buffer_size=lambda: 1 << 30)
+    writer = SimpleNamespace(transport=transport, is_closing=bool, write=written.append, close=written.clear)
+    terminal_relay.TerminalRelay(None, 1, None, writer).forward_input("x")
+    assert not written
+
+
+def test_change_when_its_order_leaves_out_an_agent_then_it_is_refused():
+    with pytest.raises(json_values.JsonDecodingError):
+        fleet_deltas.apply_fleet_delta(Fleet(agents={"a": Agent("a"), "b": Agent("b")}), {"agents": {"order": ["a"]}})
