@@ -1,0 +1,194 @@
+"""Removing or discarding a worktree loses no work, and is refused where that is not known."""
+
+import shutil
+
+import pytest
+
+from sot_tui.base import processes
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.errors import RefusedError
+from sot_tui.work import discard_worktree, project, remove_worktree, worktree_journal, worktree_state, worktrees
+from sot_tui.work.branches import base_branch
+from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
+from sot_tui.work.working_copy import disposable, teardown
+from tests.worktrees.linked import LinkedWorktree, fail_git, process_in, tree
+
+__all__ = ["tree"]
+pytestmark = pytest.mark.guard
+
+
+def list_unfinished(tree):
+    return worktree_journal.list_journaled_worktree_names(f"{tree.main}/.git")
+
+
+def raise_disk_error(*_):
+    raise OSError(5, "disk error")
+
+
+def test_clean_worktree_when_git_status_cannot_see_everything_then_it_stays(tree, monkeypatch):
+    find_reason = remove_worktree.find_hidden_reason_to_keep_worktree
+    assert find_reason(tree.path) == ""
+    with process_in(tree.folder, SOT_SETUP="1") as pid:
+        assert find_reason(tree.path) == f"process {pid} works in it"
+    monkeypatch.setattr(processes, "find_processes_in_folder", lambda _: processes.UNKNOWN)
+    assert "does not tell" in find_reason(tree.path)
+    (tree.git_folder / "modules").mkdir()
+    assert "submodules" in find_reason(tree.path)
+    tree.sh("git update-index --skip-worktree one")
+    assert "not to look at 1 of its files" in find_reason(tree.path)
+    (tree.git_folder / "index").write_text("damaged")
+    assert "did not say" in find_reason(tree.path)
+
+
+def test_state_when_part_of_it_is_unreadable_then_it_has_an_error(tree, monkeypatch):
+    tree.write({"notes": "x"})
+    repo, state = tree.read_state()
+    assert (state.error, state.changes.untracked) == ("", 1)
+    assert "registry" in worktree_state.read_worktree_state(repo, state.tree, None, 0, as_merged=True).error
+    fail_git(monkeypatch, "config")
+    assert tree.read_state()[1].error == "disk error"
+    fail_git(monkeypatch, "status")
+    assert "disk error" in tree.read_state()[1].error
+
+
+def test_worktree_when_it_has_left_its_branch_then_it_is_not_ours_to_clean(tree):
+    tree.sh("git switch -qc mine")
+    assert tree.read_state()[1].shortname == ""
+    tree.sh("git switch -q wt/a; git branch -m renamed")
+    (tree.git_folder / worktrees.ORIGIN_FILE).unlink()
+    assert tree.read_state()[1].shortname == ""
+    assert worktrees.list_created_worktrees(tree.main) == []
+
+
+def test_removal_saves_every_commit_and_set_up_file_that_only_the_worktree_has(tree):
+    amended, head = tree.sh("save a 1; git rev-parse HEAD; git commit -q --amend -m New; git rev-parse HEAD").split()
+    tree.write({"generated": "by the set-up"})
+    (tree.git_folder / disposable.RECORD_FILE).write_text(
+        f"{disposable.hash_file(f'{tree.path}/generated')} generated\0"
+    )
+    assert remove_worktree.remove_worktree_and_branch(*tree.find()) == ""
+    (files,) = set(saved := tree.list_saved_commits()) - {amended, head}
+    assert len(saved) == 3
+    assert tree.shop.sh(f"git show {files}:generated; git branch --list wt/a") == "by the set-up"
+    assert (tree.folder.exists(), list_unfinished(tree)) == (False, [])
+
+
+def test_removal_when_a_file_or_a_lock_has_appeared_then_the_worktree_stays(tree):
+    found = tree.find()
+    tree.sh("git config status.showUntrackedFiles no; echo x >notes")
+    with pytest.raises(RefusedError, match="not committed"):
+        remove_worktree.remove_worktree_and_branch(*found)
+    tree.sh("rm notes; git worktree lock .")
+    with pytest.raises(RefusedError, match="locked"):
+        remove_worktree.remove_worktree_and_branch(*found)
+    with pytest.raises(RefusedError, match="locked"):
+        remove_worktree.remove_folder_only(*found, "wt/a")
+    assert ((tree.folder / "one").exists(), list_unfinished(tree)) == (True, [])
+
+
+def test_removal_when_the_branch_has_moved_then_the_branch_stays(tree):
+    found = tree.find()
+    head = tree.sh("save a 1; git rev-parse HEAD")
+    assert "but expected" in remove_worktree.remove_worktree_and_branch(*found)
+    assert tree.shop.sh("git rev-parse wt/a") == head
+
+
+def test_removal_when_a_backup_cannot_be_written_then_nothing_is_removed(tree):
+    tree.sh("save a 1; git update-ref refs/sot-tui HEAD~")
+    with pytest.raises(RefusedError, match="could not be written"):
+        remove_worktree.remove_worktree_and_branch(*tree.find())
+    assert (tree.folder / "a").exists()
+
+
+def test_removal_when_git_stops_halfway_then_it_is_finished_and_the_child_gets_a_new_base(tree, monkeypatch):
+    child = LinkedWorktree(tree.shop, "b", "wt/a")
+    fail_git(monkeypatch, "worktree", "remove", before=(tree.folder / "one").unlink)
+    assert remove_worktree.remove_worktree_and_branch(*tree.find()) == ""
+    assert not tree.folder.exists()
+    assert base_branch.read_worktree_origin(str(child.git_folder)).base == "main"
+
+
+def test_parent_when_another_worktree_is_or_may_be_based_on_it_then_it_stays(tree, monkeypatch):
+    tree.sh("save a 1")
+    child = LinkedWorktree(tree.shop, "b", "wt/a")
+    repo, state = tree.read_state()
+    assert discard_worktree.find_reason_not_to_discard(repo, state, "/", ignored=True) == f"{child.path} is based on it"
+
+    def refuse(*_):
+        raise RefusedError("disk error")
+
+    monkeypatch.setattr(worktree_state, "find_base_branch", refuse)
+    assert "may be based on it" in remove_worktree.find_reason_to_keep_parent_worktree(repo, state.tree, "main")
+
+
+def test_teardown_when_it_cannot_run_or_leaves_a_process_then_the_worktree_stays(tree, monkeypatch):
+    tree.configure(teardown="true")
+    monkeypatch.setattr(remove_worktree, "_EXIT_POLLS", 1)
+    with process_in(tree.folder) as pid, pytest.raises(RefusedError, match=f"process {pid} still works"):
+        remove_worktree.tear_down(tree.home.clock, tree.path, "true")
+    monkeypatch.setattr(project, "run_program", lambda *_, **__: raise_disk_error())
+    with pytest.raises(RefusedError, match="teardown could not run"):
+        remove_worktree.tear_down(tree.home.clock, tree.path, "true")
+
+
+def test_discard_when_something_could_not_be_saved_then_it_is_refused(tree, monkeypatch):
+    repo, state = tree.read_state()
+
+    def find_reason(**changes):
+        return discard_worktree.find_reason_not_to_discard(repo, state._replace(**changes), "/", ignored=False)
+
+    assert find_reason() == ""
+    assert find_reason(live=("h",)) == "@h is running there"
+    assert find_reason(tree=state.tree._replace(missing=True)) == ""
+    with process_in(tree.folder):
+        assert "works in it" in find_reason()
+    tree.sh("git init -q --template= inner")
+    assert find_reason() == "inner/ in it is another repository"
+    fail_git(monkeypatch, "status")
+    assert "could not be read" in find_reason()
+
+
+def test_discard_then_restore_brings_back_commits_and_uncommitted_files(tree):
+    head = tree.sh("save a 1; echo staged >one; git add one; echo later >one; echo x >notes; git rev-parse HEAD")
+    restore, error = discard_worktree.save_work_and_remove_worktree(*tree.read_state())
+    assert (restore, error, tree.folder.exists()) == ("sot-tui worktree-new a --restore", "", False)
+    discard_worktree.restore_worktree(tree.main, "a", "")
+    assert tree.sh("git rev-parse HEAD; cat one notes; git for-each-ref refs/sot-tui/discarded").split() == [
+        head, "later", "x"
+    ]  # fmt: skip
+    assert "staged" in tree.sh(f"for commit in {' '.join(tree.list_saved_commits())}; do git show $commit:one; done")
+    with pytest.raises(RefusedError, match="no worktree named a was discarded"):
+        discard_worktree.restore_worktree(tree.main, "a", "")
+
+
+@pytest.mark.parametrize(
+    "script",
+    ['rm "$(git rev-parse --git-dir)/sot-tui-worktree"', "git switch -qc mine; git -C ../../shop switch -q wt/a"],
+    ids=["made by hand", "checked out elsewhere"],
+)
+def test_discard_when_a_branch_is_not_only_the_worktrees_then_it_stays(tree, script):
+    lost = tree.sh("git switch -q --detach; save a 1; git rev-parse HEAD; git switch -q wt/a")
+    before = tree.sh(f"{script}; echo x >notes; git for-each-ref refs/heads")
+    discard_worktree.save_work_and_remove_worktree(*tree.read_state())
+    assert tree.shop.sh("git for-each-ref refs/heads") == before
+    assert lost in tree.list_saved_commits()
+
+
+def test_discard_from_the_dashboard_when_anything_was_not_agreed_to_then_it_is_refused(tree):
+    def refusal(consent=NO_CONSENT, folder=tree.path):
+        with pytest.raises(RefusedError) as refused:
+            discard_worktree.discard_worktree_of_removed_agent(tree.home, folder, consent)
+        return refused.value.message
+
+    assert "not a linked worktree" in refusal(folder=tree.main)
+    tree.register({"h": {"root": tree.path, "last_seen": format_timestamp(tree.home.clock.now())}})
+    assert refusal() == "@h is running there"
+    assert discard_worktree.plan_discard(tree.home, tree.path, "other", ())[0] == "@h is running there"
+    tree.register({})
+    tree.write({"data.o": "x"})
+    tree.configure(teardown="true")
+    assert "exist only there: data.o" in refusal()
+    assert refusal(RemovalConsent(("data.o",))) == teardown.find_blocker(tree.path) != ""
+    shutil.rmtree(tree.home.path)
+    assert "registry could not be read" in refusal()
+    assert (tree.folder / "data.o").exists()
