@@ -1,0 +1,68 @@
+"""An in-process stand-in for gh, and values for tests that call the pull request code directly."""
+
+import json
+import os
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.comm.home import CommHome
+from sot_tui.github.values import GitHubRepository, PullRequest
+from sot_tui.work import gh
+from sot_tui.work.checkout import Checkout
+from sot_tui.work.git import GitResult
+from sot_tui.work.project import ProjectSettings
+from sot_tui.work.pulls.plan import PullRequestPlan, PullRequestStep
+from sot_tui.work.pulls.push import CommitSummary, PushPlan
+from sot_tui.work.worktrees import Worktree
+from tests.support.fake_system import JumpingClock
+
+PROJECT = GitHubRepository("github.com", "team", "shop")
+CHECKOUT = Checkout("/none/a", "/none/a.git", "/none/.git", "wt/a", "c2", "main", ())
+PULL = PullRequest(7, branch="wt/a", head="c2", base="main")
+PUSH = PushPlan("origin", "url", "wt/a", "c2", "c1", (CommitSummary("c2", "New"),), (), (), may_replace=False)
+FORCED = PUSH._replace(replaced=(CommitSummary("c1", "Old"),), may_replace=True)
+UPDATE = PullRequestPlan("/none/a", CHECKOUT, "", PullRequestStep.UPDATE, PULL, "main", PROJECT, push=PUSH)
+MERGE = UPDATE._replace(step=PullRequestStep.MERGE, merge_methods=("squash",))
+
+
+def local_plan(**fields):
+    """Return the parts of a local merge plan that a pull request plan uses."""
+    defaults = {"keep_reason": "", "rows": (), "target": "main", "settings": ProjectSettings(check="make test")}
+    fields = {**defaults, "source": Worktree("/none/a", "wt/a", "c2"), **fields}
+    return SimpleNamespace(**fields, _replace=lambda **changes: local_plan(**fields | changes))
+
+
+def node(head="c2", **fields):
+    """Return a pull request as GitHub's GraphQL API describes it."""
+    return {"number": 7, "state": "OPEN", "headRefName": "wt/a", "baseRefName": "main", "headRefOid": head, **fields}
+
+
+def checks(*runs, more=False, state=""):
+    rollup = {"state": state, "contexts": {"nodes": list(runs), "pageInfo": {"hasNextPage": more}}}
+    return {"statusCheckRollup": {"nodes": [{"commit": {"statusCheckRollup": rollup}}]}}
+
+
+class ScriptedGitHub:
+    """Answers queries with `nodes`, and other commands with `output`. With an `error`, everything fails."""
+
+    def __init__(self):
+        self.home = CommHome(os.environ["SOT_COMM_HOME"], clock=JumpingClock())
+        self.nodes, self.output, self.error, self.queries, self.commands = [], b"", "", 0, []
+
+    def run_gh(self, _folder, *args, **_):
+        is_query = args[:2] == ("api", "graphql")
+        self.queries += is_query
+        self.commands += [] if is_query else [args]
+        if self.error:
+            return GitResult(ok=False, out=b"", error=self.error)
+        reply = {"data": {"viewer": {"login": "me"}, "repository": {"pullRequests": {"nodes": self.nodes}}}}
+        return GitResult(ok=True, out=json.dumps(reply).encode() if is_query else self.output, error="")
+
+
+@pytest.fixture
+def hub(monkeypatch):
+    scripted = ScriptedGitHub()
+    monkeypatch.setattr(gh, "run_gh", scripted.run_gh)
+    monkeypatch.setattr(gh, "is_gh_installed", lambda: True)
+    return scripted
