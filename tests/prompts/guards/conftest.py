@@ -1,0 +1,3 @@
+from tests.prompts.guards.simulated_engine import clock, engine, stopped_engine
+
+__all__ = ["clock", "engine", "stopped_engine"]
