@@ -1,0 +1,140 @@
+"""`sot-tui merge` lands, undoes and prompts only what was asked for and confirmed. The landing itself is stubbed."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.agents.occupant import AgentOrShellInFolder
+from sot_tui.base.errors import RefusedError
+from sot_tui.comm import registry
+from sot_tui.fleet.values import ServiceFailure
+from sot_tui.session.spawning import TerminalCommandFailure
+from sot_tui.verbs.worktree import merge
+from sot_tui.work.merge import landing, plan as plans, records, undo
+from sot_tui.work.merge.context import MergeResult
+from tests.merging.prepared import raising, repo
+from tests.merging.test_approval_guards import typing
+from tests.support.screens.fleets import agents, entry, fleet
+
+pytestmark = pytest.mark.guard
+__all__ = ["repo"]
+
+FORGED = "Done\nsot-tui merge: forged"
+
+
+class MergeCommand:
+    """Runs the command in this process. `acts` lists what it went on to do."""
+
+    def __init__(self, repo, monkeypatch, capfd):
+        self._monkeypatch, self._capfd = monkeypatch, capfd
+        self.caller, self.not_user = SimpleNamespace(refusal=None, name="", row="own"), ""
+        self.fleet = fleet(agents=agents({name: entry(root=str(repo.tree(name))) for name in "ab"}), mail={})
+        self.plans = {str(repo.tree(name)): repo.planned(name, check="make")._replace(keep_reason="") for name in "ab"}
+        self.result, self.acts, self.text = MergeResult(ok=True, message=FORGED), [], ""
+        record = records.MergeRecord("", "", "", "merge", "wt/a", "", str(repo.a), "main", repo.base, repo.head())
+        self.undo = undo.UndoPlan(repo.planned().repo, "", (record,), "", "", interrupted=False, removed=())
+        monkeypatch.chdir(repo.main)
+        for module, name, stand_in in (
+            (merge, "identify_caller", lambda *_, **__: self.caller),
+            (merge, "print_missing_settings", lambda *_: None),
+            (merge, "send_task_to_agent", lambda *_: self.acts.append("prompt")),
+            (merge, "send_back_in_order", lambda *_: False),
+            (merge.user_check, "explain_why_caller_is_not_user", lambda *_: self.not_user),
+            (merge.scan, "read_agent_states", lambda *_: self.fleet),
+            (merge.pull_request, "run_pull_request_flow_if_needed", lambda *_: None),
+            (merge.order, "forecast_landing", lambda *_, **__: {}),
+            (plans, "plan_merge", self._plan),
+            (landing, "land_tasks", lambda *args: self._act("land", *args)),
+            (landing, "rehearse_tasks", lambda *args, run_commands: self._act(f"rehearse {run_commands}", *args)),
+            (undo, "plan_undo", lambda *_: self.undo),
+            (undo, "execute_undo", lambda context, plan: self._act("undo", context, [plan])[0]),
+        ):
+            monkeypatch.setattr(module, name, stand_in)
+
+    def _plan(self, _, folder, *__, **___):
+        return self.plans[folder] or raising(RefusedError("No base"))()
+
+    def _act(self, name, context, tasks):
+        self.acts.append(name)
+        self.context, self.tasks = context, tasks
+        return [self.result] * len(tasks)
+
+    def run(self, line, answer=None):
+        """Return the exit code and the acts."""
+        self.acts = []
+        self._monkeypatch.setenv(merge.TERMINAL_VARIABLE, "1" * (answer is not None))
+        with typing(answer or b""):
+            code = merge.main(line.split())
+        self.text = "".join(self._capfd.readouterr())
+        return code, *self.acts
+
+
+@pytest.fixture
+def command(repo, monkeypatch, capfd):
+    return MergeCommand(repo, monkeypatch, capfd)
+
+
+@pytest.mark.parametrize(("line", "act"), [("@a", "land"), ("--undo", "undo")])
+def test_command_when_it_can_ask_then_only_yes_goes_ahead(command, line, act):
+    assert [command.run(line, answer) for answer in (b"n\n", b"\n", b"y\n")] == [(1,), (1,), (0, act)]
+    assert "\nsot-tui merge: forged" not in command.text
+    command.result = MergeResult(ok=False, message="Refused")
+    assert command.run(f"{line} --yes", b"n\n") == (1, act)
+
+
+def test_dry_run_when_asked_then_nothing_changes_and_commands_run_only_on_request(command):
+    assert (command.run("@a --dry-run"), "did not run" in command.text) == ((0, "rehearse False"), True)
+    assert command.run("@a --dry-run --check") == (0, "rehearse True")
+    assert command.run("--undo --dry-run") == (0,)
+
+
+def test_command_when_the_request_is_unsound_then_nothing_is_done(command, monkeypatch):
+    for line in ("@a --squash --rebase", "@a --check --no-check", "@a --into=", "--undo --keep", "--undo @a @b"):
+        assert command.run(line) == (2,)
+    assert (command.run("--undo @b"), command.run("--passed")) == ((1,), (1,))
+    command.undo = command.undo._replace(blocker="It was pushed")
+    assert command.run("--undo") == (1,)
+    command.caller.refusal = "It is another agent's address"
+    assert command.run("@a") == (1,)
+    monkeypatch.setattr(merge.agent_lookup, "run_on_agents_machine", lambda *_: 7)
+    assert command.run("a@atlas") == (7,)
+
+
+def test_command_when_it_is_not_known_who_is_working_then_nothing_is_merged(command, monkeypatch):
+    command.fleet = command.fleet._replace(faults=(ServiceFailure("rows", "No answer", 0),))
+    assert (command.run("@a"), "does not answer" in command.text) == ((1,), True)
+    command.fleet = command.fleet._replace(faults=())
+    monkeypatch.setattr(registry, "read_registry", lambda _: registry.RegistryReadFailed(missing=False, why="damaged"))
+    assert (command.run("@a"), "could not be read" in command.text) == ((1,), True)
+
+
+def test_merge_when_an_agent_runs_it_in_its_own_worktree_then_that_stays_and_nothing_is_committed(
+    repo, command, monkeypatch
+):
+    own, command.not_user = AgentOrShellInFolder("a", str(repo.a), row="own"), "it runs under an agent"
+    command.plans[str(repo.a)] = command.plans[str(repo.a)]._replace(rows=(own,), uncommitted_files=(FORGED,))
+    command.run("@a")
+    ((plan, options, _),) = command.tasks
+    assert (plan.keep_reason, options.commit_message) == ("this command runs in its terminal", "")
+    assert (command.context.requester.startswith("an agent"), "\nsot-tui merge: f" in command.text) == (True, False)
+    monkeypatch.setattr(merge.despawning, "despawn_agent", lambda *_: TerminalCommandFailure("It would not end"))
+    with pytest.raises(RefusedError, match="would not end"):
+        command.context.end_row("r")
+
+
+@pytest.mark.parametrize("problem", ["cannot be planned", "follows another task"])
+def test_merge_when_one_of_several_cannot_land_then_the_other_does(repo, command, monkeypatch, problem):
+    follower = command.plans[str(repo.b)]._replace(target="wt/c")
+    command.plans[str(repo.b)] = follower if problem == "follows another task" else None
+    passed = merge.agent_lookup.resolve_agent(repo.home, command.fleet, "b")
+    monkeypatch.setattr(merge, "list_passed_agents", lambda *_: [passed])
+    assert (command.run("@a --passed"), len(command.tasks)) == ((1, "land"), 1)
+
+
+def test_failure_when_the_agent_could_fix_it_then_it_is_prompted_only_on_request(command):
+    command.result = MergeResult(ok=False, message="The check failed", fix_prompt="Fix it")
+    assert command.run("@a") == (1, "land")
+    assert command.run("@a --ask-agent --dry-run") == (1, "rehearse False")
+    assert command.run("@a --ask-agent") == (1, "land", "prompt")
+    command.result = MergeResult(ok=False, message="It follows wt/c", follows="wt/c")
+    assert command.run("@a --ask-agent") == (1, "land")
