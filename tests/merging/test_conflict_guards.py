@@ -12,6 +12,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.work import changes, checkout, conflict_forecast, git, tree_edits, worktree_journal
 from sot_tui.work.branches import base_branch
 from sot_tui.work.conflicts import changelog, mechanical, send_back
+from sot_tui.work.merge import dry_run
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import Worktree
@@ -72,6 +73,7 @@ def test_lock_file_when_no_setup_runs_its_tool_or_more_conflicts_then_it_stays_a
     assert resolve("uv.lock") == (("uv.lock",), 0)
     repo.configure(setup="uv sync")
     assert (resolve("uv.lock"), resolve("uv.lock", "one")) == (((), 1), (("uv.lock", "one"), 0))
+    assert dry_run.compute_trial_merge(str(repo.main), sides[1], repo.create_commit(sides[2], sides[0]), ()).lock_files
 
 
 def test_round_when_tasks_go_back_then_the_follower_keeps_its_failure_and_gets_its_base(repo, monkeypatch):

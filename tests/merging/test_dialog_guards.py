@@ -28,7 +28,7 @@ from sot_tui.screens.window_state import WindowState
 from tests.support.screens.fixtures import patient_pilot
 from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import MergeScene, preview
-from tests.support.screens.scenes import open_scene, press
+from tests.support.screens.scenes import open_scene
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(plan_dialog, OUTPUT_POLL_SECS=3600)]
 __all__ = ["patient_pilot"]
@@ -48,12 +48,12 @@ async def settle(one):
 @asynccontextmanager
 async def open_plan(item):
     scene = MergeScene()
+    scene.viewers.clear()
     scene.answers[PreviewMerges] = MergePreviews((item,))
     async with open_scene(scene, (80, 24)) as one:
         await one.app.push_screen(dialog := MergeDialog(one.app.window_state, AGENT))
         await settle(one)
         yield one, scene, dialog
-        await press(one)  # the list is back, and may be opening a terminal
 
 
 def show_merge(scene, state):
@@ -160,6 +160,7 @@ async def test_queue_dialog_when_the_queue_moves_on_then_keys_act_on_the_merge_t
         dialog.refresh_from_agent_snapshot()
 
     scene = MergeScene()
+    scene.viewers.clear()
     async with open_scene(scene, (80, 24)) as one:
         await one.app.push_screen(dialog := MergeQueueDialog(one.app.window_state))
         assert dialog.explain_why_action_unavailable("end") == "The merge queue is empty"

@@ -180,6 +180,7 @@ def test_plan_in_the_main_checkout_when_the_user_had_edits_before_then_they_are_
 
 def test_plan_when_another_merge_is_moving_the_target_then_its_files_do_not_block(repo, monkeypatch):
     repo.write(repo.main, {"a": ""})
+    assert "would overwrite a" in repo.replan(head=repo.head()).target_blocker
     monkeypatch.setattr(fast_forward, "is_fast_forward_in_progress", lambda _: True)
     assert repo.replan().target_blocker == ""
 
