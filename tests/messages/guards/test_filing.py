@@ -1,5 +1,6 @@
 """The daemon files a message only where it may and while its sender waits, and reports success only if it did."""
 
+import asyncio
 import os
 from types import SimpleNamespace
 
@@ -84,10 +85,22 @@ def hub(mail, monkeypatch):
     return hub
 
 
+async def test_batch_when_it_fails_after_one_sender_has_left_then_the_others_are_told(mail):
+    async def fail(_function):
+        gone.cancel()
+        raise OSError("it broke")
+
+    deliverer = InboxDeliverer(mail.home, os.environ, "box", fail, lambda *_: None)
+    gone, other = (asyncio.create_task(deliverer.deliver_message(REQUEST)) for _ in range(2))
+    with pytest.raises(OSError, match="it broke"):
+        await asyncio.wait_for(other, 20)
+
+
 async def test_message_when_forwarded_then_only_the_hubs_ok_counts_and_it_never_loops(mail, hub):
     assert "not its folder's hub" in await deliver(mail, REQUEST._replace(forwarded=True))
     assert "was busy" in await deliver(mail, delay=60)
     assert (hub.requests, await deliver(mail)) == (0, "")
+    assert REQUEST.to_forwarding_payload()["forwarded"] is True
     for hub.reply, reason in (
         (SimpleNamespace(error_message="", payload={}), "neither ok"),
         (SimpleNamespace(error_message="it is full", error_code="full", payload={}), "it is full"),

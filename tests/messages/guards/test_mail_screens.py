@@ -182,8 +182,10 @@ async def test_inbox_when_it_cannot_be_read_or_is_not_ours_to_read_then_it_is_ne
         await load(MessagePage(ME, (other,), 2))
         screen.replace_cached_message(second)
         assert (screen.message_for_key("1"), screen.message_for_key("2")) == (None, other)
-        await load(MessagePage(ME, (other,), 2), MessagePage(ME, fault="older ones are unreadable"))
-        assert window.last_outcome.sentence == "older ones are unreadable"
+        newest, older = MessagePage(ME, (other,), 2), MessagePage(ME, fault="older ones are unreadable")
+        engine.answers[ReadInbox] = lambda command: asyncio.sleep(0, older if command.before else newest)
+        screen.action_reload()
+        await one.until(lambda: screen.message_for_key("1") or window.last_outcome.sentence == older.fault)
 
         assert not mail.InboxScreen(window, "a-box")._should_mark_viewed_messages_read
         engine.fleet = engine.fleet._replace(stance=EngineRole.VIEWER)

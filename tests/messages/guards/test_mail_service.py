@@ -28,7 +28,7 @@ from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet.values import Agent, EngineRole, InboxSummary, PendingAgentRequest
 from sot_tui.session import announced_mail
 
-__all__ = ["mail_commands"]
+__all__ = ["mail_commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard
 
 ME = "operator-box"
@@ -126,6 +126,22 @@ def test_batch_when_its_cursor_is_not_saved_then_that_is_reported_and_it_counts_
     monkeypatch.setattr(inbox, "save_read_position", lambda *_: inbox.ReadPositionNotSaved("the disk is full"))
     outcome = service.mark_message_batch_read(service.read_inbox_page(POLL).batch)
     assert (outcome.good, store.get_unopened_messages(ME)) == (False, ())
+
+
+def test_batch_when_an_earlier_engine_listed_it_then_it_moves_no_cursor(mail, service, store):
+    mail.deliver(ME)
+    later = MailService(mail.home, os.environ, store)
+    later.user = service.user
+    later.read_inbox_page(POLL)
+    later.mark_message_batch_read(service.read_inbox_page(POLL).batch)
+    assert inbox.count_unread(mail.home, ME).unread == 1
+
+
+def test_count_when_the_window_is_read_only_then_no_file_is_created(mail, service):
+    mail.deliver("api")
+    before, service.read_only = set(mail.registry.parent.rglob("*")), True
+    assert service.count_mail_in_changed_inboxes(["api"], ["api"])["api"].unread == 1
+    assert set(mail.registry.parent.rglob("*")) == before
 
 
 def test_message_when_it_is_not_for_the_user_or_was_opened_then_it_does_not_wait_for_them(mail, service, store):

@@ -153,6 +153,23 @@ async def test_attachment_when_its_upload_fails_then_the_prompt_is_not_sent(engi
     assert engine.prompted == []
 
 
+async def test_prompt_when_retried_then_it_has_the_same_id_unless_it_is_another_text_or_draft(engine, window):
+    engine.answers[SendPrompt], draft = SendPromptResult(good=False), write_prompt(window)
+    for draft.text in ("mine", "mine", "edited"):
+        await sending.start_sending_draft(window, draft)
+    await window.drafts.delete(draft)
+    await sending.start_sending_draft(window, write_prompt(window))
+    first, retry, *others = (command.id for command in engine.commands_of_type(SendPrompt))
+    assert (first == retry, first in others) == (True, False)
+
+
+async def test_prompt_when_an_earlier_one_is_still_on_its_way_then_it_does_not_overtake_it(engine, window):
+    finish = await engine.hold(SaveDraft, sending.start_sending_draft(window, write_prompt(window, text="@a.py")))
+    second = sending.start_sending_draft(window, write_prompt(window, text="second"))
+    await asyncio.gather(finish(), second)
+    assert [command.text for command in engine.commands_of_type(SendPrompt)] == ["@a.py", "second"]
+
+
 async def test_prompt_when_the_engine_is_lost_then_the_draft_says_so(engine, window):
     async def fail(_command):
         raise RefusedError("the engine is gone")

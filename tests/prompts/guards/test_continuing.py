@@ -142,6 +142,7 @@ async def test_stop_when_it_is_new_passing_and_chosen_then_a_retry_is_queued(eng
     engine.show(**agent)
     stored = await review(engine, record)
     assert (engine.queued, bool(stored and stored.retries)) == (["continue"] * is_queued, is_queued)
+    assert not is_queued or engine.queue.continuation.at >= EPOCH + 10
     assert len(await engine.records._load()) == 1 + bool(record)
 
 
@@ -253,6 +254,15 @@ async def test_copy_when_the_other_account_has_another_version_then_that_is_kept
         engine.core.home, paths.row_folder(os.environ, "api"), "claude"
     )
     assert folder == str(logs[1].parents[2])
+
+
+async def test_copy_when_the_conversation_has_sub_agents_and_checkpoints_then_they_go_along(engine, logs):
+    names = (f"projects/p/{CONVERSATION}/subagents/one.jsonl", f"file-history/{CONVERSATION}/one")
+    for name in names:
+        (file := logs[0].parents[2] / name).parent.mkdir(parents=True)
+        file.touch()
+    copy_conversation(engine)
+    assert all((logs[1].parents[2] / name).exists() for name in names)
 
 
 async def test_copy_when_the_accounts_share_the_log_then_it_is_not_replaced(engine, logs):

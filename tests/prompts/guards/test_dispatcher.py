@@ -25,7 +25,7 @@ from sot_tui.fleet.values import Continuation
 from tests.prompts.guards.simulated_engine import API, ENDED, LATER, SESSION, make_prompt
 from tests.support.fake_system import EPOCH, FakeMachine
 
-__all__ = ["commands"]
+__all__ = ["commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard
 
 SHELL = {"agent": "none", "is_agent": False, "running": ""}
@@ -64,9 +64,9 @@ async def test_prompt_when_it_cannot_be_delivered_then_it_is_refused_with_the_re
     assert reason in result.sentence
 
 
-async def test_prompt_when_accepted_then_only_its_line_endings_change(engine):
-    result = await engine.prompts.accept(SendPrompt(API, "\n  one\r\n\ttwo \n"), wait=True)
-    assert (result.delivered, result.sentence[:4], engine.route.sent) == (True, "Sent", ["  one\n\ttwo "])
+async def test_prompt_when_accepted_then_only_line_endings_and_invalid_characters_change(engine):
+    result = await engine.prompts.accept(SendPrompt(API, "\n  one\r\n\ttwo\udc80 \n"), wait=True)
+    assert (result.delivered, result.sentence[:4], engine.route.sent) == (True, "Sent", ["  one\n\ttwo? "])
 
 
 async def test_prompt_when_its_agent_has_only_just_started_then_it_is_found(engine):

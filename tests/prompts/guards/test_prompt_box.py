@@ -35,7 +35,7 @@ __all__ = ["patient_pilot"]
 pytestmark = [
     pytest.mark.guard,
     pytest.mark.shorten(prompt_box, AUTOSAVE_SECS=600),
-    pytest.mark.shorten(text_box, TYPING_SECS=0),
+    pytest.mark.shorten(text_box, TYPING_SECS=0, ACCEPT_SECS=600),
 ]
 
 SIZE, CLEAR = (70, 24), "\x1b[2J"

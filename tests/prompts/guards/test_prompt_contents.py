@@ -126,6 +126,10 @@ def test_attachment_when_it_cannot_be_copied_as_it_is_then_it_is_refused(tmp_pat
     assert list(tmp_path.rglob("a.*")) == []
 
 
+def test_attachment_when_its_name_has_special_characters_then_the_copy_has_a_plain_one(tmp_path):
+    assert make_store(tmp_path).add("../a b]\x1b.t$x t", b"text").name == "a-b.txt"
+
+
 def test_upload_when_complete_then_the_copy_is_flushed_and_never_changes(tmp_path, monkeypatch):
     monkeypatch.setattr(attachments, "PART_BYTES", 2)
     disk, flushed = type("FlushingDisk", (Disk,), {"flush": lambda _, file: flushed.append(os.fstat(file).st_size)}), []

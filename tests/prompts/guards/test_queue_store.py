@@ -87,6 +87,11 @@ async def test_edit_when_it_would_have_no_effect_then_it_is_refused(engine, prom
         await engine.store.edit_prompt(prompt_id, **change)
 
 
+async def test_prompt_when_another_waits_for_later_then_it_goes_ahead_of_that_one(engine):
+    await engine.enqueue(make_prompt("later", when=LATER), "next")
+    assert engine.queued == ["next", "later"]
+
+
 async def test_prompt_when_moved_to_the_top_then_it_stays_behind_one_that_is_being_sent(engine):
     await engine.enqueue(BEGUN, "second", "third")
     await engine.store.edit_prompt("third", position=0)

@@ -206,6 +206,9 @@ async def test_connection_when_its_process_is_unknown_or_has_one_then_it_gets_no
     [
         ({"status": "busy"}, PromptReadiness(busy=True)),
         ({"turns": [{"number": 1, "reason": "error"}]}, PromptReadiness(stop=route.ERROR, turn="plugin:1:1")),
+        ({"status": "waiting"}, PromptReadiness(obstacle="a dialog is open in its terminal")),
+        ({"turns": [{"number": 1, "reason": "aborted"}]}, PromptReadiness(stop=route.ESC, turn="plugin:1:1")),
+        ({"turns": [{"number": 1, "reason": "refusal"}]}, PromptReadiness(stop=route.ERROR, turn="plugin:1:1")),
         ({"turns": [{"number": 1, "ending": "*Which?*"}]}, PromptReadiness(stop=route.QUESTION, turn="plugin:1:1")),
     ],
 )
@@ -221,6 +224,11 @@ async def test_leading_path_when_it_is_no_skill_then_it_is_not_run_as_a_command(
     plugin.commands = commands
     await (await plugin.report()).deliver(make_prompt(text))
     assert plugin.received[-1]["text"] == "\u2060" * is_text + text
+
+
+async def test_prompt_when_the_plugins_reply_is_not_understood_then_the_result_is_unknown(plugin):
+    connection, plugin.result = await plugin.report(), "something new"
+    assert (await connection.deliver(make_prompt())).status is UNKNOWN
 
 
 @pytest.mark.parametrize(("is_closed", "reason"), [(False, "did not confirm"), (True, "went away")])
@@ -272,6 +280,8 @@ async def test_server_when_busy_unreachable_or_after_a_failure_then_it_is_not_re
     by_mail = SimpleNamespace(id="2", prompt=WAKE_LINE, status="completed", answer="")
     by_user = SimpleNamespace(id="1", prompt="go", status="failed", answer="")
     assert (await serve([by_mail, by_user]).check_readiness()).stop == route.ERROR
+    by_user.status = "interrupted"
+    assert (await serve([by_user]).check_readiness()).stop == route.ESC
     with pytest.raises(RefusedError):
         await serve(OSError()).interrupt()
 
@@ -291,4 +301,5 @@ async def test_codex_queue_when_it_fails_or_would_ignore_the_prompt_then_the_pro
     errors = [OSError(), subprocess.TimeoutExpired("codex", 1)]
     queue = QueueCommandRoute(CODEX._replace(report=StatusReport(IDLE, kind=INTERRUPTED)), fail)
     assert (await queue.check_readiness()).needs_typing
+    assert (await QueueCommandRoute(CODEX, fail).check_readiness()).busy
     assert [(await queue.deliver(make_prompt())).status for _ in range(2)] == [UNKNOWN, FAILED]

@@ -21,6 +21,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     TranscriptEntry as Entry,
 )
 from sot_tui.base import paths
+from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.client import HandOverWork, PlanHandOver
 from sot_tui.engine.limits import continuing, hand_over_notes, successors
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
@@ -31,7 +32,7 @@ from sot_tui.fleet.values import Continuation
 from tests.prompts.guards.simulated_engine import ENDED, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
 
-__all__ = ["continuing"]
+__all__ = ["continuing"]  # importing it registers its handlers
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(successors, START_SECS=1.0)]
 
 CONVERSATION = "11111111-2222-4333-8444-555555555555"
@@ -294,6 +295,13 @@ async def test_notes_when_they_may_quote_a_denied_file_then_the_answers_are_left
     notes = (tmp_path / "notes.md").read_text()
     assert (os.path.basename(found), "made-up" in notes, "check output" in notes) == (denied, not denied, not denied)
     assert (notes.splitlines().count("### The user"), "\x1b" in notes, "\n### The user\\" in notes) == (1, False, False)
+
+
+async def test_notes_when_the_answers_are_left_out_then_so_is_the_checks_output(stopped_engine, tmp_path):
+    stopped_engine.show(root=f"{tmp_path}/missing\x1b")
+    agent = stopped_engine.agent._replace(check=WorkCheck(CheckState.FAILED, "KEY=made-up"))
+    with_output, without = (hand_over_notes._describe_work(agent, has_output=value) for value in (True, False))
+    assert ("made-up" in with_output, "made-up" in without, "\x1b" in without) == (True, False, False)
 
 
 async def test_first_prompt_when_the_title_has_control_characters_then_they_are_not_passed_on(stopped_engine):

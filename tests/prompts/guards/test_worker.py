@@ -58,6 +58,7 @@ async def test_prompt_when_the_agent_is_not_ready_then_it_waits_until_it_is(engi
         (CONTINUE._replace(continuation=Continuation(EPOCH + 60)), {"resets_in": -10}, False),
         (CONTINUE, {"resets_in": -10}, True),
         (make_prompt(ignores_limit=True), {"resets_in": 600}, True),
+        (make_prompt("/compact"), {"resets_in": 600}, False),
         (make_prompt("/model opus"), {"resets_in": 600}, True),
     ],
 )
@@ -283,12 +284,18 @@ async def test_prompt_when_left_in_the_box_and_a_turn_begins_then_it_is_not_type
     assert (engine.route.sent, engine.queue.hold) == (["next"], hold)
 
 
-async def test_second_prompt_when_the_first_was_just_typed_then_it_waits_for_the_agent_to_react(engine):
-    engine.route.route_id = "keys"
+@pytest.mark.parametrize(
+    ("route_id", "attempt", "secs"),
+    [("keys", f"keys:{EPOCH:.0f}", 1), ("command", "command", 5), ("server:1", "server:1", 0.2)],
+)
+async def test_second_prompt_when_the_first_was_just_sent_then_it_waits_for_the_agent_to_react(
+    engine, route_id, attempt, secs
+):
+    engine.route.route_id = route_id
     await engine.enqueue("first", "second")
-    await sleep(1)
-    assert [(prompt.text, prompt.attempt[:15]) for prompt in engine.route.prompts] == [("first", f"keys:{EPOCH:.0f}")]
-    await sleep(2)
+    await sleep(secs)
+    assert [(prompt.text, prompt.attempt[:15]) for prompt in engine.route.prompts] == [("first", attempt)]
+    await sleep(4)
     assert engine.route.sent == ["first", "second"]
 
 
