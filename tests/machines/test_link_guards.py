@@ -10,10 +10,11 @@ import pytest
 from sot_tui.base import json_values
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CommandOutcome, KeyPress, SendPrompt, SendPromptResult, SetAwayMode
-from sot_tui.engine.machines import client as machine_client, decoding
+from sot_tui.engine.machines import client as machine_client, decoding, ssh_connection
 from sot_tui.engine.machines.remote_terminal import RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
 from sot_tui.engine.rows import last_screen
+from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
 from sot_tui.engine.window_client import CollectedReply, RequestNotSent
 from sot_tui.fleet.values import EngineRole
 from sot_tui.session import ancestry, user_check
@@ -211,6 +212,8 @@ async def test_live_screen_when_it_holds_escapes_and_file_links_then_they_are_re
     await terminal.close()
     assert list_links(snapshot.screen) == ["https:"]
     assert "\x1b" not in snapshot.phase
+    with pytest.raises(CapsuleUnreachable):
+        await terminal.fetch_screen_snapshot()
 
 
 @pytest.mark.parametrize(
@@ -228,3 +231,14 @@ async def test_terminal_when_it_is_flooded_then_it_is_closed(link, message, coun
     await feed_terminal(terminal, [message()] * count)
     await asyncio.gather(asking, return_exceptions=True)
     assert reason in terminal.close_reason
+
+
+async def test_link_when_it_stays_silent_then_it_is_lost(link, monkeypatch):
+    rounds = iter(range(100))
+
+    async def time_out(event, _seconds):
+        return event.is_set() or next(rounds, None) is None
+
+    monkeypatch.setattr(ssh_connection, "wait_for_event", time_out)
+    await link._ping_and_abort_on_timeout()
+    assert "no answer" in link.error.message

@@ -178,3 +178,9 @@ def test_connection_when_its_socket_would_be_exposed_or_misread_then_it_is_not_s
     folder.chmod(mode)
     environ = {**os.environ, "XDG_RUNTIME_DIR": str(folder.parent)}
     assert ("ControlMaster=auto" in ssh.build_ssh_command(home, environ, ATLAS, "true", timeouts=TIMEOUTS)) == is_shared
+
+
+def test_outcome_when_a_field_has_the_wrong_type_then_it_is_no_success(home, play):
+    play(welcome() + outcome(good="no"))
+    with pytest.raises(MachineUnreachable, match="wrong type"):
+        run(home)

@@ -269,3 +269,10 @@ async def test_reply_when_a_marked_terminal_cannot_be_written_to_then_nobody_is_
     change(window.scene, rows={**window.scene.fleet.rows, "side": SHELL})
     window.state.marked |= {window.entry("api").identity, window.entry("side").identity}
     assert "cannot get messages" in window.availability.explain_why_action_unavailable("reply")
+
+
+async def test_actions_when_the_machine_is_offline_then_each_that_would_reach_it_is_refused():
+    window = Window({}, "far", atlas=Scene({"far": "? make"}))
+    window.state.machines["atlas"].outage = OUTAGE
+    for action in ("answer", "allow_all", "end", "merge", "interrupt", "type", "new_agent", "account", "broadcast"):
+        assert "Nothing was sent" in window.availability.explain_why_action_unavailable(action), action

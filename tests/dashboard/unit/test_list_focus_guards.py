@@ -6,6 +6,7 @@ import pytest
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import KeyPress, MarkTurnSeen
+from sot_tui.fleet.values import State
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.list import pane_actions, replying
 from sot_tui.screens.widgets.lines import LineList
@@ -214,3 +215,18 @@ async def test_click_when_its_line_has_just_changed_then_it_acts_on_nothing(cloc
     assert not click(chain=2)
     clock.now += 1
     assert click()[-1] == (LineList.Clicked, "b")
+
+
+async def test_jump_when_the_session_has_ended_then_its_old_pane_is_not_entered(window):
+    actions = pane_actions.PaneActions(window.screen, window.selection, window.focus, window.pane, window.seen)
+    actions._jump_to_tmux_pane(window.entry("api")._replace(state=State.ENDED), IN_TMUX)
+    await window.screen.finish()
+    assert "has ended" in window.message
+
+
+async def test_entry_when_another_address_takes_over_its_terminal_then_it_stays_with_its_own(window):
+    shown, listed = window.entry("api"), window.scene.fleet.agents
+    joined = listed["api-box"]._replace(handle="second")
+    change(window.scene, agents={**listed, "second": joined, "api-box": listed["api-box"]._replace(workspace_id="")})
+    change_row(window.scene, "api", handle="second")
+    assert window.state.refresh_entry(shown).agent.address == "api-box"

@@ -118,10 +118,8 @@ async def test_line_when_its_title_project_branch_or_summary_holds_an_escape_the
     titled = line._replace(label=line.label._replace(title=HOSTILE, place=HOSTILE))
     twin = titled._replace(identity="twin", label=titled.label._replace(place="tmux"))
     projects = headings.name_projects([line, window.entry("zoo")])
-    for lines in (
-        [line._replace(agent=line.agent._replace(row=line.agent.row._replace(is_agent=False)))],
-        [titled, twin],
-    ):
+    untitled = line._replace(label=line.label._replace(name=f"{HOSTILE}/branch", title=""))
+    for lines in ([untitled], [titled, twin]):
         drawn = repr(headings.build_headings([(one.sort_key[0], one) for one in lines], projects, 200))
         assert "␛" in drawn
         assert "x1b" not in drawn

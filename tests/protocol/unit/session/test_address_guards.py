@@ -9,6 +9,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.session import (
@@ -188,3 +189,10 @@ def test_thread_when_the_servers_terminal_has_joined_then_it_does_not_use_that_a
     caller = (under_server.home, under_server.environ, "box", "/src/api")
     under_server.write_self_file("h\n", Path(terminal_self_files.terminal_self_file_path(*caller)))
     assert not terminal_self_files.find_private_self_file(*caller)
+
+
+def test_users_address_when_its_file_is_unreadable_then_nobody_may_take_an_address(session):
+    Path(session.home.session_identity_files_folder, "operator-box.txt").mkdir()
+    with pytest.raises(UnreadableError, match="a person's handle"):
+        session.join("boss")
+    assert not session.agents()

@@ -12,8 +12,9 @@ from sot_tui.base import processes, runner
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.comm import frames, inbox, questions, unread_cache
+from sot_tui.engine import hosting
 from sot_tui.session import replying, rows, spawning, start_defaults, tmux_jump, user_check
-from sot_tui.wire import client as wire
+from sot_tui.wire import client as wire, hook_to_engine, local_engine
 from tests.support.fake_system import JumpingClock
 from tests.support.joined_session import JoinedSession
 from tests.support.mailbox import TS
@@ -185,3 +186,28 @@ def test_jump_when_the_pane_is_not_provably_the_sessions_then_it_is_not_selected
     with pytest.raises(tmux_jump.TmuxError, match=error) if error else nullcontext():
         tmux_jump.select_pane(session)
     assert ("select-pane" in commands) == (not error)
+
+
+def test_removal_when_the_reply_names_no_terminal_then_its_outcome_is_unknown(daemon):
+    with pytest.raises(rows.TerminalRequestFailure) as failure:
+        rows.destroy_terminal(daemon.settings, "new")
+    assert failure.value.outcome_unknown
+
+
+def test_engine_when_it_refuses_then_the_command_fails_with_its_code(session, daemon):
+    daemon["tui.needs"] = {"error": "only a person may do this", "code": local_engine.NOT_A_PERSON}
+    client = local_engine.LocalEngineClient(session.home, session.environ)
+    client.endpoint = daemon.settings.endpoint
+    with pytest.raises(local_engine.EngineRefusal, match="only a person"):
+        client.send_request("tui.needs")
+
+
+def test_other_daemon_when_its_version_holds_an_escape_then_that_is_shown_as_a_symbol(session, daemon):
+    daemon["version.query"] = {"daemon": {"app_version": "\x1b[2J"}}
+    assert "␛[2J" in hosting._describe_other_daemon(session.home, session.environ, "/nonexistent")
+
+
+def test_hook_when_it_runs_in_our_terminal_then_its_environment_cannot_choose_the_engine(monkeypatch):
+    monkeypatch.setattr(processes, "iter_ancestors", lambda _: [5])
+    monkeypatch.setattr(processes, "read_arguments_or_process_name", lambda _: ["sot-capsule", "/s/sot/workspaces/api"])
+    assert hook_to_engine.find_engine_environ_for_process(6, {"XDG_STATE_HOME": "/own"}) == {"XDG_STATE_HOME": "/s/"}

@@ -115,3 +115,8 @@ def test_folder_when_another_account_owns_it_then_it_is_not_private(tmp_path, mo
     other = os.geteuid() + 1
     monkeypatch.setattr(os, "geteuid", lambda: other)
     assert not endpoints.is_private_dir(CommHome(""), str(tmp_path))
+
+
+def test_folder_when_it_is_a_file_then_it_is_not_private(tmp_path):
+    (tmp_path / "file").touch(0o600)
+    assert not endpoints.is_private_dir(CommHome(""), str(tmp_path / "file"))

@@ -10,8 +10,9 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.report import BLOCKED, REPORT, StatusReport
-from sot_tui.base import json_values, paths, processes
-from sot_tui.engine.client import CommandOutcome
+from sot_tui.base import json_values, paths, peers, processes
+from sot_tui.engine import event_log
+from sot_tui.engine.client import CommandOutcome, EventTopic, SendPrompt
 from sot_tui.engine.mail.filer import InboxDeliverySuccess
 from sot_tui.engine.ops import command_receipts, fleet_deltas, terminal_relay, window_ops
 from sot_tui.engine.ops.admission import ClientHello, ClientRole
@@ -19,10 +20,12 @@ from sot_tui.engine.ops.request import OpContext, OpRequest
 from sot_tui.engine.ops.table import build_op_table
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot, ServiceFailure
 from sot_tui.session import ancestry, start_defaults, user_check
-from tests.support.control_client import request_like_script
+from sot_tui.wire import client as wire
+from tests.support.control_client import ControlClient, request_like_script
 from tests.support.fake_row_supervisor import FakeRowSupervisor
 from tests.support.in_process_daemon import FakeEngine, daemon
 from tests.support.mailbox import mail_home
+from tests.support.screens.scenes import permission_dialog, terminal
 
 pytestmark = pytest.mark.guard
 
@@ -202,3 +205,36 @@ async def test_relay_when_the_terminal_has_stopped_reading_then_input_does_not_p
 def test_change_when_its_order_leaves_out_an_agent_then_it_is_refused():
     with pytest.raises(json_values.JsonDecodingError):
         fleet_deltas.apply_fleet_delta(Fleet(agents={"a": Agent("a"), "b": Agent("b")}), {"agents": {"order": ["a"]}})
+
+
+async def test_typing_when_a_dialog_is_on_a_shells_screen_but_not_yet_listed_then_an_agent_may_not(ops):
+    async def read_screen(_row):
+        return await terminal(permission_dialog("make")).fetch_screen_snapshot()
+
+    row, ops.rows.read_screen = ops.rows.add("api", agent="none"), read_screen
+    ops.engine.fleet = Fleet(rows={row.id: RowSnapshot(row.id, "api", "api", "/", "none", "ready")})
+    assert (await ops.ask(AGENT, "pty.input", workspace_id=row.id, data_b64="MQ=="))["code"] == REFUSED
+
+
+async def test_socket_when_another_account_listens_then_nothing_is_sent_or_relayed(ops, monkeypatch):
+    paths.make_folder(ops.home.disk, folder := paths.row_folder(os.environ, "api"))
+    with socket.socket(socket.AF_UNIX) as capsule:
+        capsule.bind(path := paths.capsule_socket_path(folder))
+        capsule.listen()
+        monkeypatch.setattr(peers, "get_peer_uid", lambda _: os.geteuid() + 1)
+        assert wire.connect_unix_socket(ops.home.clock, path, ops.home.clock.monotonic() + 600).other_user
+        assert "reason" in await ops.ask(USER, "tui.terminal", row="api", channel=1)
+
+
+async def test_hello_when_it_names_an_earlier_daemons_session_and_an_odd_host_then_neither_is_trusted(ops):
+    async with daemon(ops.home, why_not_user=why_not_user) as served, ControlClient(served.path) as client:
+        welcome = await client.send_hello(role="link", host="a\x1b", session_id="earlier")
+        assert welcome["payload"]["snapshot_pending"]
+        assert served.log == [("the box a␛ is linked", True)]
+
+
+def test_log_when_a_prompt_is_sent_then_it_names_who_sent_it():
+    origin = window_ops.identify_command_sender(make_peer(USER))
+    outcome = CommandOutcome(good=True, sentence="sent")
+    (line,) = event_log.describe_command_result(SendPrompt("api", "go on"), outcome, EventTopic.WIRE, origin)
+    assert line.text == f"by a command (pid {USER}): sent"
