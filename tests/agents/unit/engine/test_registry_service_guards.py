@@ -18,12 +18,13 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import RegistryLoadFailed
 from sot_tui.engine.home import commands  # noqa: F401  (registers its handlers)
 from sot_tui.engine.home.heartbeats import DEAD_LOCK_SECS, PASS_SECS, RegistryHeartbeatSender
+from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.home.initializer import MailFolderInitializer
 from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.terminals import dialog_facts
 from sot_tui.engine.window_state_store import open_window_store
-from sot_tui.fleet.values import RegistryReadResult
+from sot_tui.fleet.values import EngineRole, RegistryReadResult
 from tests.support.state_scene import (
     NOW,
     StateScene,
@@ -163,6 +164,48 @@ async def test_user_when_gone_or_asked_about_a_lock_then_is_not_stamped(scene, o
     assert (core.get(create_mail_service).user is None) == (obstacle == "left")
 
 
+@in_fake_time
+async def test_user_when_removed_from_the_registry_then_joins_again(scene):
+    scene.write_registry()
+    sender = open_dashboard(load_registry(scene))
+    async with running(sender.send_user_heartbeats):
+        await asyncio.sleep(1)
+        scene.write_registry()
+        for _ in range(2):
+            sender.on_registry_scanned()
+        await asyncio.sleep(1)
+    assert "me" in scene.read_registry()
+
+
+@in_fake_time
+async def test_lock_when_it_stays_held_then_the_scan_reports_it_as_stuck(scene):
+    scene.write_registry()
+    core = load_registry(scene)
+    lock_registry(scene, is_dead=False)
+    async with running(core.get(MessageFolderScanner).poll_registry):
+        await asyncio.sleep(3)
+    assert core.fleet.lock.is_stuck
+
+
+@in_fake_time
+async def test_watch_when_read_only_and_there_is_no_comm_home_then_it_waits(scene):
+    shutil.rmtree(scene.home.path)
+    scanner = scene.make_core(make_fleet(stance=EngineRole.READ_ONLY)).get(MessageFolderScanner)
+    scanner.first_scan_done.set()
+    async with running(scanner.watch_for_file_changes) as watching:
+        await asyncio.sleep(5)
+        assert not watching.done()
+
+
+def test_recovery_when_another_process_was_first_then_that_is_said(scene, monkeypatch):
+    lock, reader = lock_registry(scene), RegistryAndLockReader(scene.home)
+    record = lock.read_text().strip()
+    monkeypatch.setattr(registry_lock, "clear_stale_lock", lambda _: SimpleNamespace(by_another=True, message=""))
+    assert reader.clear_lock_of_dead_holder(record).what is LockRecoveryStatus.ANOTHER
+    lock.unlink()
+    assert "the registry lock is free" in reader.clear_lock_of_dead_holder(record).sentence
+
+
 def test_recovery_when_the_lock_cannot_be_removed_then_it_is_not_called_cleared(scene, monkeypatch):
     lock = lock_registry(scene)
 
@@ -171,7 +214,7 @@ def test_recovery_when_the_lock_cannot_be_removed_then_it_is_not_called_cleared(
 
     monkeypatch.setattr(scene.home.disk, "unlink", refuse)
     result = RegistryAndLockReader(scene.home).clear_lock_of_dead_holder(lock.read_text().strip())
-    assert LockRecoveryStatus.REFUSED in vars(result).values()
+    assert result.what is LockRecoveryStatus.REFUSED
 
 
 # -- the comm home ----------------------------------------------------------------------------------------------------

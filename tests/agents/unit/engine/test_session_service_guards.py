@@ -11,7 +11,8 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents import conversations
-from sot_tui.agents.doors import mail_signals
+from sot_tui.agents.adapters.server import ServerRequest
+from sot_tui.agents.doors import mail_signals, server_forms
 from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions import seen_turns
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
@@ -133,6 +134,23 @@ async def test_notice_when_another_session_takes_the_address_then_it_inherits_no
     assert notices.calls == ["s", "new"]
 
 
+@in_fake_time
+async def test_notice_when_the_service_stops_meanwhile_then_it_is_not_sent(scene):
+    notices = Notices(scene)
+    notices.rescan_and_wait = lambda: asyncio.sleep(1)
+    await notices.run_for(1.5)
+    await asyncio.sleep(5)
+    assert notices.calls == []
+
+
+@in_fake_time
+async def test_notice_when_the_address_has_just_left_then_it_is_not_sent(scene):
+    notices = Notices(scene)
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(notices.service.run(lambda: notices.core.update_fleet(agents={})), 3)
+    assert notices.calls == []
+
+
 # -- the session watcher ----------------------------------------------------------------------------------------------
 
 
@@ -141,7 +159,7 @@ def scanner(monkeypatch):
     """Stand in for the scan: it finds `scanner.sessions`, and reports `scanner.error`."""
     fake = SimpleNamespace(sessions=[], error="", watched_folders=set(), servers={}, server_descriptors=[])
     fake.scan_sessions = lambda: fake.sessions
-    fake.close = fake.request_process_scan = lambda: None
+    fake.close, fake.request_process_scan = fake.servers.clear, lambda: None
     monkeypatch.setattr(session_watch, "SessionScanner", lambda *_: fake)
     monkeypatch.delattr(os, "pidfd_open", raising=False)  # the pids are made up
     return fake
@@ -162,6 +180,30 @@ async def test_sessions_when_unreadable_then_the_top_bar_says_so_until_they_are_
         scanner.error, scanner.sessions = "", [IDLE]
         await asyncio.wait_for(watcher.rescan_and_wait(), 1)
         assert (core.fleet.faults, list(core.fleet.sessions.values())) == ((), [IDLE])
+
+
+@in_fake_time
+async def test_servers_request_when_open_then_it_is_listed_and_the_connection_ends_with_the_service(scene, scanner):
+    form = server_forms.form_from_codex_request(server_forms.COMMAND, {"command": "ls"})
+    scanner.servers["socket"] = SimpleNamespace(requests={1: ServerRequest(1, "s", "u", "i", NOW, form, "s", "")})
+    core = scene.make_core(make_fleet())
+    async with running(watch(core).run):
+        await asyncio.sleep(0.05)
+        assert [request.command for request in core.fleet.requests.values()] == ["ls"]
+    assert scanner.servers == {}
+
+
+@pytest.mark.parametrize(("role", "count"), [(EngineRole.HOST, 1), (EngineRole.READ_ONLY, 0)])
+@in_fake_time
+async def test_plan_when_it_awaits_approval_then_only_the_main_engine_lists_it(scene, scanner, role, count):
+    log = scene.write("log", {"payload": {"type": "item_completed", "item": {"type": "Plan", "text": "Step 1"}}})
+    core, scanner.sessions = (
+        scene.make_core(make_fleet(stance=role)),
+        [IDLE._replace(finished=NOW, transcript=str(log))],
+    )
+    async with running(watch(core).run):
+        await asyncio.sleep(0.05)
+    assert len(core.fleet.requests) == count
 
 
 @pytest.mark.parametrize(
@@ -233,21 +275,23 @@ def test_result_when_its_pane_gets_focus_only_later_then_it_stays_unseen(scene):
 async def test_exits_when_watched_then_each_is_reported_once_and_descriptors_are_limited(scene, monkeypatch):
     def open_exited_process(_pid):
         reader, writer = os.pipe()
-        os.close(writer)
-        opened.append(reader)
+        os.write(writer, b"x")
+        writers.append(writer)
         return reader
 
-    opened, exits = [], []
+    writers, exits = [], []
     monkeypatch.setattr(os, "pidfd_open", open_exited_process, raising=False)
     watcher = process_exits.ProcessExitWatcher(lambda: exits.append(scene.clock.now()))
     for _ in range(2):
         watcher.set_watched_pids({5})
         await asyncio.sleep(1)
     assert len(exits) == 1
-    with pytest.raises(OSError, match="Bad file descriptor"):
-        os.fstat(opened[0])
+    with pytest.raises(BrokenPipeError):
+        os.write(writers[0], b"x")  # its other end was closed
     assert not watcher.set_watched_pids({6, 7}), "the caller must poll"
     watcher.close()
+    for writer in writers:
+        os.close(writer)
 
 
 @in_fake_time

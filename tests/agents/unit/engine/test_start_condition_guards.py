@@ -153,6 +153,17 @@ async def test_obstacle_when_it_comes_back_then_it_gets_time_to_pass_again(scene
         await asyncio.sleep(SETTLE_SECS)
 
 
+@pytest.mark.usefixtures("git")
+@in_fake_time
+async def test_judge_when_closed_then_it_leaves_no_reading_behind(scene):
+    judge = ConditionJudge(scene.make_core(make_fleet()))
+    judge.judge_time_or_predecessor(AFTER_R)
+    (reading,) = asyncio.all_tasks() - {asyncio.current_task()}
+    judge.close()
+    await asyncio.wait([reading])
+    assert reading.cancelled()
+
+
 @pytest.mark.parametrize("is_new_wait", [True, False])
 @in_fake_time
 async def test_merge_when_it_was_before_this_wait_or_turn_then_it_releases_nothing(scene, git, is_new_wait):

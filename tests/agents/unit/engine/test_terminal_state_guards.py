@@ -69,7 +69,7 @@ class Terminal:
         self._changed = callback
 
     async def subscribe_to_status(self, callback):
-        self._send_signs = callback
+        self.send_signs = callback
         return self._sends_signals
 
     async def fetch_screen_snapshot(self):
@@ -81,7 +81,7 @@ class Terminal:
         await asyncio.sleep(0.01)
 
     async def tell(self, state, says=""):
-        self._send_signs(TerminalStatus(report(state, says)))
+        self.send_signs(TerminalStatus(report(state, says)))
         await asyncio.sleep(0.01)
 
     async def draw(self, screen, secs=10, **fields):
@@ -182,6 +182,16 @@ async def test_result_when_unseen_before_a_restart_then_it_is_still_unseen(scene
     await terminal.connect(run="2")
     await terminal.tell("idle")
     assert (terminal.shown.report.state, terminal.shown.interrupted) == ("done", 0)
+    for state in ("working", "idle"):
+        await terminal.tell(state)
+    assert terminal.shown.report.state == "idle", "the next turn has replaced it"
+
+
+@in_fake_time
+async def test_shell_when_at_its_prompt_then_it_runs_no_program(scene, monkeypatch):
+    terminal = await track(scene, monkeypatch, replace(ROW, agent="none"))
+    terminal.send_signs(TerminalStatus(program="bash", at_prompt=True))
+    assert terminal.shown.running == ""
 
 
 def open_turns(scene):
@@ -250,8 +260,10 @@ async def test_terminals_when_taken_over_then_nothing_is_invented_repeated_or_fo
         assert core.fleet.rows["r"].phase == "ready"
         await terminals.checked.wait()
         assert core.fleet.rows["r"].interrupted
+        await manager.connect()
         terminals.mark_stopped("r", "out of time")
         assert core.fleet.rows["r"].stop_reason == "out of time"
+    assert asyncio.all_tasks() == {asyncio.current_task()}
     await earlier.load()
     assert earlier.get_stop_reason("r") == "out of time"
     with pytest.raises(UnreadableError):
@@ -261,13 +273,16 @@ async def test_terminals_when_taken_over_then_nothing_is_invented_repeated_or_fo
 
 
 @in_fake_time
-async def test_change_when_an_earlier_engine_saw_it_then_it_is_not_reported_again(scene):
+async def test_change_when_an_earlier_engine_saw_it_then_it_is_not_reported_again(scene, monkeypatch):
+    monkeypatch.setattr(row_manager, "RowManager", lambda *_, **__: StartingManager(monkeypatch))
     core = scene.make_core(make_fleet())
+    core.home_ready.set()
+    terminals = core.get(services.TerminalServices)
     with core.turns.listen(Turn.CHANGED) as changes:
         await asyncio.sleep(10)
-        core.turns.take_over_terminals(["r"])
-        core.update_fleet(rows={"r": make_row("done", since=5)})
-        async with running(core.turns.run):
+        async with running(terminals.supervise), running(core.turns.run):
+            await terminals.checked.wait()
+            core.update_fleet(rows={"r": make_row("done", since=5)})
             await asyncio.sleep(1)
         assert changes.empty()
 

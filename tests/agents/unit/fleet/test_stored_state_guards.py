@@ -12,6 +12,7 @@ from sot_tui.base.config import load_config
 from sot_tui.base.json_file import DamagedFileError
 from sot_tui.comm import questions, registry
 from sot_tui.fleet import former_names, from_registry, open_questions, queue_file, scan, snoozes, unopened_mail
+from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import AgentStateWhenSnoozed, InboxSummary, MailCountStatus
 from sot_tui.wire import endpoints
@@ -41,8 +42,8 @@ def test_listing_when_state_files_are_damaged_then_each_is_named(scene):
     assert {fault.duty for fault in read_states(scene).faults} == {"prompts", "planned tasks", "checks", "reviewers"}
 
 
-def test_listing_when_no_daemon_runs_then_it_says_so_and_shows_no_check(scene):
-    scene.environ["XDG_STATE_HOME"] = str(scene.folder)  # keeps the socket's path short
+def test_listing_when_no_daemon_runs_then_it_says_so_and_shows_no_check(scene, private_folder):
+    scene.environ["XDG_STATE_HOME"] = str(private_folder)  # keeps the socket's path short
     scene.write(paths.capsule_socket_path(paths.row_folder(scene.environ, "r")))
     write_state(scene, "checks.json", {"checks": json.dumps({"records": [{"agent": "h"}]})})
     fleet = read_states(scene, h={"workspace_id": "r"})
@@ -125,3 +126,31 @@ def test_queue_when_it_lacks_its_prompts_then_it_is_damaged_and_not_empty(scene)
     write_state(scene, "prompts.json", {"queues": {"row:r": {}}, "delivered": []})
     with pytest.raises(DamagedFileError):
         queue_file.read_queue_file(scene.home, scene.environ)
+
+
+def test_marks_when_updated_then_they_are_saved(scene):
+    UserPreferencesFile(scene.home, scene.environ).update_preferences("h", {"note": "Mine"})
+    assert UserPreferencesFile(scene.home, scene.environ).read().get_agent_annotations("h").note == "Mine"
+
+
+def test_states_when_read_without_an_engine_then_mailed_questions_count(scene):
+    scene.write_inbox("operator-box", "[question 00000001] One?")
+    assert read_states(scene, **{"operator-box": {}}).get_mail("operator-box").questions
+
+
+def test_queue_when_a_prompt_waits_then_an_older_release_finds_it_paused(scene):
+    prompt = queue_file.StoredPrompt("p", "go", skips_pause=True, when=StartCondition(AT, 1.0))
+    stored = queue_file.QueueFileContents({"row:r": queue_file.StoredPromptQueue((prompt,))})
+    queue_file.write_queue_file(scene.home, scene.environ, stored)
+    older = json.loads(Path(queue_file.queue_file_path(scene.environ)).read_text())["queues"]["row:r"]
+    assert older.get("hold") == queue_file.BY_USER
+    assert not older["prompts"][0].get("skips_pause")
+    assert queue_file.read_queue_file(scene.home, scene.environ) == stored
+
+
+def test_unopened_mail_when_the_comm_home_has_moved_then_its_own_follows_and_no_others(scene):
+    (old := scene.folder / "old").symlink_to(scene.home.path)
+    other = {f"{scene.folder}/other": {"me": [9]}}
+    path = write_state(scene, unopened_mail.FILE, {str(old): {"me": [1]}, scene.home.path: {"me": [2]}, **other})
+    former_names.migrate_snoozes_and_unopened_mail(scene.home, scene.environ)
+    assert json.loads(path.read_text()).items() >= {scene.home.path: {"me": [1, 2]}, **other}.items()

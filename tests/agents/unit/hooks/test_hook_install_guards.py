@@ -6,7 +6,17 @@ import pytest
 
 from sot_tui.agents import claude, copilot, gemini, opencode, pi, poll_command
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, installed_hooks, row_setup, skills, status_line
+from sot_tui.hooks import (
+    disabled_hooks,
+    hook_entries,
+    install_targets,
+    installed_hooks,
+    plugin,
+    row_setup,
+    settings,
+    skills,
+    status_line,
+)
 from tests.support.state_scene import StateScene
 
 CLAUDE = claude.TABLE._replace(managed_settings=(), search=())
@@ -104,11 +114,48 @@ def test_plugins_hook_when_the_installed_copy_will_not_run_then_it_runs(scene, e
     assert installed_hooks.is_hook_duplicated_in_user_settings(scene.home, CLAUDE, environ, "prompt") == keeps_still
 
 
+def test_hook_when_the_user_wrapped_or_moved_it_then_it_does_not_count_as_ours():
+    def under(event, command):
+        return {"hooks": {event: [{"hooks": [{"type": "command", "command": command}]}]}}
+
+    wrapped = under("UserPromptSubmit", "make lint && /bin/sot-tui hook prompt")
+    assert hook_entries.with_hooks_removed(wrapped) == wrapped
+    assert hook_entries.find_installed_entries(under("Stop", "/bin/sot-tui hook prompt"), "claude") == []
+
+
+@pytest.mark.parametrize("source", ["user", "project"])
+def test_installed_hooks_when_their_settings_are_not_loaded_then_they_do_not_count(scene, source):
+    scene.write(SETTINGS, with_hooks(scene.write_program("sot-tui", "")))
+    found = installed_hooks.find_installed_hook_commands(
+        scene.home, CLAUDE, scene.environ, str(scene.folder), (source,)
+    )
+    assert bool(found) == (source == "user")
+
+
+def test_hooks_when_our_path_has_shell_signs_then_it_is_quoted(scene, monkeypatch):
+    monkeypatch.setattr(sys, "argv", ["/my tools/sot-tui"])
+    assert settings.get_shell_quoted_executable_path(scene.environ) == "'/my tools/sot-tui'"
+    assert b"'/my tools/sot-tui'" in skills.render_skill_file(plugin.HOOKS_FILE)
+
+
+def test_uninstall_when_a_backup_is_out_of_date_then_newer_settings_are_kept(scene):
+    scene.write(f"{SETTINGS}.2026-01-01T000000Z.bak", {"model": "old"})
+    path = str(scene.write(SETTINGS, with_hooks() | {"model": "new"}))
+    settings.edit_settings(scene.home, path, hook_entries.with_hooks_removed, create=False)
+    assert settings.read_settings(scene.home, path).settings == {"model": "new"}
+
+
+def test_status_line_when_the_users_is_no_command_then_the_refusal_names_the_file(scene):
+    path = str(scene.write(SETTINGS, {status_line.KEY: {"type": "static", "command": "text"}}))
+    with pytest.raises(RefusedError, match=r"settings\.json is left alone"):
+        settings.edit_settings(scene.home, path, lambda old: status_line.with_status_line_installed(old, scene.environ))
+
+
 def test_status_line_when_the_user_has_extended_ours_then_it_is_left_alone(scene):
-    settings = status_line.with_status_line_installed({}, scene.environ)
-    settings[status_line.KEY]["command"] += "; date"
-    assert status_line.with_status_line_installed(settings, scene.environ) == settings
-    assert status_line.with_status_line_uninstalled(settings) == settings
+    extended = status_line.with_status_line_installed({}, scene.environ)
+    extended[status_line.KEY]["command"] += "; date"
+    assert status_line.with_status_line_installed(extended, scene.environ) == extended
+    assert status_line.with_status_line_uninstalled(extended) == extended
 
 
 # -- at an agent's start ----------------------------------------------------------------------------------------------
@@ -150,3 +197,11 @@ def test_start_when_our_policy_could_displace_the_users_then_it_is_not_passed(sc
     elif obstacle == "comma":
         scene.environ["XDG_STATE_HOME"] = f"{scene.folder}/a,b"
     assert launch(scene, gemini.TABLE, *["--policy=mine"] * (obstacle == "option")) == ()
+
+
+def test_launch_files_when_unchanged_then_they_are_not_written_again(scene):
+    row_setup.write_agent_launch_files(scene.home, pi.TABLE, scene.environ)
+    skill = next(scene.user_home.rglob("SKILL.md"))
+    before = skill.stat().st_ino
+    row_setup.write_agent_launch_files(scene.home, pi.TABLE, scene.environ)
+    assert skill.stat().st_ino == before, "running agents would reload it"

@@ -3,6 +3,7 @@
 import json
 import os
 import socket
+import tracemalloc
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,16 @@ from sot_tui.agents.doors import mail_signals
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, program
 from sot_tui.comm import questions
-from sot_tui.hooks import hook_events, mail_notice, permission_hook, poll_permission, stop_feedback, turn_end
+from sot_tui.hooks import (
+    hook_events,
+    hook_input,
+    mail_notice,
+    permission_hook,
+    poll_permission,
+    stop_feedback,
+    turn_end,
+    turn_report,
+)
 from sot_tui.hooks.hook_input import HookInput
 from sot_tui.session import turns
 from sot_tui.wire import hook_to_engine
@@ -73,6 +83,15 @@ def test_poll_by_name_when_it_could_run_another_program_then_it_is_not_allowed(m
     monkeypatch.setattr(program, "find_on_path", lambda name, env: "".join(installed & {f"{env['PATH']}/{name}"}))
     assert poll_command.list_auto_approvable_poll_commands(environ, "/project") == ["/own/sot-tui poll", *names]
     assert poll_command.list_auto_approvable_poll_commands(environ, "/own") == []
+
+
+def test_poll_when_a_link_leads_into_the_workspace_then_it_is_not_allowed(monkeypatch):
+    links = {"/own/sot-tui": "/real/project/sot-tui", "/project": "/real/project"}
+    with monkeypatch.context() as patch:  # a real folder may be below /tmp
+        patch.setattr(program, "stable_executable_path", lambda _: "/own/sot-tui")
+        patch.setattr(os.path, "realpath", lambda path: links.get(path, path))
+        allowed = poll_command.list_auto_approvable_poll_commands({"PATH": "/own"}, "/project")
+    assert allowed == []
 
 
 def test_poll_command_when_our_path_has_shell_signs_then_it_is_quoted(monkeypatch):
@@ -290,6 +309,8 @@ def test_turn_when_the_registry_is_unreadable_then_only_its_own_mail_holds_it_an
     assert not is_held()
     session.write_inbox("peer")
     assert [is_held(is_other_agents_handle=True), is_held(), is_held()] == [False, True, False]
+    session.end()
+    assert is_held(), "the registry was readable in between"
 
 
 def test_turn_when_interrupted_then_it_is_not_finished_work(session):
@@ -315,6 +336,32 @@ def test_tool_call_when_another_process_or_subagent_makes_the_same_then_it_has_a
     call = {"tool_name": "Bash", "tool_input": {"command": "ls"}}
     events = [call, call | {"agent_id": "a"}, call | {"tool_name": "Read"}, call | {"tool_input": {"command": "rm"}}]
     assert len({HookInput(event).tool_call_hash({"CLAUDE_PID": pid}) for event in events for pid in "12"}) == 8
+
+
+def test_dialog_when_the_session_has_not_joined_then_the_registry_is_not_touched(session):
+    session.write_registry({})
+    context = session.who_am_i()
+    session.registry("{")
+    assert hook_events.record_permission_dialog(session.home, context, HookInput({}), KEY) == ""
+
+
+def test_report_marker_when_not_written_by_the_agent_then_it_does_not_count(scene):
+    record = {"type": "user", "isMeta": True, "message": {"role": "user", "content": "SITREP: done"}}
+    assert turn_report.find_turn_report_marker(scene.home, str(scene.write("log", record)), "", "", ()) is None
+
+
+@pytest.mark.shorten(hook_input, MAX_INPUT_BYTES=1 << 16)
+def test_input_when_too_large_then_it_is_neither_used_nor_kept(scene):
+    os.truncate(path := scene.write("input", "{}"), 64 << 20)
+    tracemalloc.start()
+    try:
+        with path.open() as file:
+            result = hook_input.read_hook_input(file.fileno(), scene.clock)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert isinstance(result, hook_input.InvalidHookInput)
+    assert peak < 48 << 20
 
 
 def test_notices_when_a_crash_tore_the_last_then_the_others_are_read(scene):

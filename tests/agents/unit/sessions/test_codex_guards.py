@@ -283,6 +283,16 @@ def test_scan_when_the_server_refuses_to_list_then_it_says_so(scene, server):
         assert "refused thread/loaded/list" in scanner.error
 
 
+def test_server_when_its_config_folder_is_no_longer_used_then_the_connection_is_closed(scene, server):
+    scene.processes.add(500, "codex", CODEX_HOME=str(scene.write(f"work/{SOCKET}").parents[1]))
+    with scene.open_scanner() as scanner:
+        scanner.scan_sessions()
+        scene.processes.end(500)
+        scanner.request_process_scan()
+        scanner.scan_sessions()
+        assert "close" in server.sent
+
+
 def test_scan_when_the_server_hangs_then_it_is_dropped_and_left_alone_for_a_while(scene, server):
     def hang(_path):
         raise TimeoutError

@@ -13,10 +13,10 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import CachedFileReader
 from sot_tui.agents.transcripts import claude_records, codex_records, events
-from sot_tui.agents.transcripts.reading import entries, logs
+from sot_tui.agents.transcripts.reading import entries, logs, records
 from sot_tui.base import paths
 from sot_tui.base.process_proof import UNREADABLE_FIELD
-from tests.support.state_scene import NOW, StateScene, stamp
+from tests.support.state_scene import NOW, StateScene, make_entry, stamp
 
 SHARED_SERVER = ("codex", "app-server", "--managed-daemon")
 
@@ -94,6 +94,13 @@ def test_codex_thread_when_not_known_to_be_closed_then_it_keeps_its_address(scen
     assert read_link(scene).gone != is_kept
 
 
+@pytest.mark.parametrize(("row", "linked"), [("r", ["h"]), ("r\x1b", [])])
+def test_terminal_id_when_it_is_unsafe_then_its_conversation_is_not_linked(scene, row, linked):
+    scene.write(f"{paths.row_folder(scene.environ, row)}/conversation.claude", "c1")
+    agents = {"h": make_entry(workspace_id=row)}
+    assert list(handle_links.read_address_to_session_links(scene.home, scene.environ, agents)) == linked
+
+
 def test_link_when_its_worktree_was_removed_then_it_names_none(scene):
     link_to(scene, 500, worktree=f"{scene.folder}/gone")
     assert read_link(scene).worktree == ""
@@ -128,6 +135,20 @@ def test_subagent_id_when_it_is_a_path_then_no_log_is_read(scene, agent, is_fini
     scene.write("s/subagents/agent-a/unused")
     event = {"transcript_path": f"{scene.user_home}/s.jsonl", "agent_id": agent, "tool_name": "Bash"}
     assert claude_records.has_requested_tool_call_finished(CachedFileReader(scene.home.disk), event, NOW) == is_finished
+
+
+def test_subagents_call_when_an_equal_one_is_still_open_then_it_has_not_finished(scene):
+    calls = said([{"type": "tool_use", "id": name, "name": "Bash"} for name in "12"], "assistant")
+    scene.write("s/subagents/agent-a.jsonl", calls, said([{"type": "tool_result", "tool_use_id": "1"}]))
+    event = {"transcript_path": f"{scene.user_home}/s.jsonl", "agent_id": "a", "tool_name": "Bash"}
+    assert not claude_records.has_requested_tool_call_finished(CachedFileReader(scene.home.disk), event, NOW)
+
+
+def test_output_when_it_only_quotes_a_refusal_then_it_is_none():
+    blocks = [
+        {"type": "tool_result", "content": "The user refused this", "is_error": failed} for failed in (False, True)
+    ]
+    assert [entry.verb for entry in records.parse_claude_record(said(blocks))] == ["", entries.REFUSED]
 
 
 def test_tool_call_when_pending_failed_or_refused_then_it_does_not_read_as_run():
@@ -220,6 +241,20 @@ def test_conversation_when_it_has_no_id_then_it_cannot_be_resumed(scene):
     assert not conversations.can_resume_conversation(opencode.TABLE, str(scene.folder), "")
 
 
+def test_conversation_when_its_id_is_unsafe_or_its_terminal_removed_then_it_is_not_used(scene):
+    folder = scene.write("row/conversation.claude", "--dangerously-skip-permissions").parent
+    assert conversations.read_conversation_id(scene.home, str(folder), "claude") == ""
+    conversations.store_reported_conversation_id(scene.home, f"{folder}/removed", "claude", "c1")
+    assert not (folder / "removed").exists()
+
+
+def test_conversation_when_its_folder_has_glob_signs_then_its_files_are_found(scene):
+    log, folder = scene.write("[a]/projects/p/c1.jsonl"), f"{scene.user_home}/[a]"
+    conversations.store_extra_arguments(scene.home, f"{folder}/r", "claude", "c1", ["--model=opus"])
+    assert conversations.find_transcript_files(claude.TABLE, folder, "c1") == [str(log)]
+    assert conversations.read_last_used_extra_arguments(scene.home, folder, "claude", "c1") == ("--model=opus",)
+
+
 def test_default_account_when_selected_then_the_folder_variable_is_removed(scene):
     environ = scene.environ | {"CLAUDE_CONFIG_DIR": "/accounts/work"}
     conversations.set_config_folder_variable(claude.TABLE, environ, f"{scene.user_home}/.claude")
@@ -244,3 +279,19 @@ def test_unattended_mode_when_it_would_still_ask_then_that_is_said(scene, monkey
     monkeypatch.setattr(claude, "TABLE", claude.TABLE._replace(managed_settings=()))
     scene.write(".claude/settings.json", settings)
     assert warning in get_adapter("claude").describe_stops(scene.environ, "/p", ["--permission-mode", mode])
+
+
+def test_trust_when_given_to_a_parent_folder_then_it_does_not_pass_into_a_repository(scene):
+    scene.write(".claude.json", {"projects": {str(scene.user_home): {"hasTrustDialogAccepted": True}}})
+    scene.write("cloned/.git/HEAD")
+    trusted = [
+        get_adapter("claude").trusts_folder(scene.environ, f"{scene.user_home}/{name}") for name in ("notes", "cloned")
+    ]
+    assert trusted == [True, False]
+
+
+@pytest.mark.parametrize("auto_mode", ["", "disable"])
+def test_offer_of_auto_mode_when_that_is_disabled_then_it_is_not_announced(scene, monkeypatch, auto_mode):
+    monkeypatch.setattr(claude, "TABLE", claude.TABLE._replace(managed_settings=()))
+    scene.write(".claude/settings.json", {"permissions": {"defaultMode": "plan", "disableAutoMode": auto_mode}})
+    assert bool(get_adapter("claude").find_first_question(scene.environ, "/p")) == (not auto_mode)

@@ -7,6 +7,11 @@ import pytest
 
 from sot_tui.agents import gemini, opencode, pi, unreported_conversations
 from sot_tui.agents.sessions import seen_turns, tmux_panes
+from sot_tui.agents.sessions.inferred_sessions import (
+    InteractiveAgentProcess,
+    StoredConversation,
+    match_conversations_to_processes,
+)
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.sessions.session import (
     INTERRUPTED,
@@ -16,7 +21,7 @@ from sot_tui.agents.sessions.session import (
     parse_pid,
     parse_timestamp,
 )
-from sot_tui.agents.transcripts.summaries import pi_log
+from sot_tui.agents.transcripts.summaries import follower, pi_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base import paths
 from tests.support.state_scene import NOW, StateScene, stamp
@@ -135,6 +140,27 @@ def test_claude_error_when_the_agent_has_gone_on_then_it_hides_nothing(scene, st
     start_claude(scene, prompt(), answer(isApiErrorMessage=True), status=status, waitingFor="permission prompt")
     scene.write(f"{paths.usage_data_folder(scene.environ)}/s1", "{")
     assert scene.scan()[0].report.state == state
+
+
+def test_claude_text_when_its_turn_goes_on_then_it_is_no_answer(scene):
+    start_claude(scene, prompt(), answer(stop_reason="tool_use"), status="busy")
+    assert scene.scan()[0].answer == ""
+
+
+def test_claude_transcript_when_replaced_by_one_that_ends_alike_then_it_is_read_anew(scene):
+    with scene.open_scanner() as scanner:
+        for text in ("one", "two"):
+            start_claude(scene, prompt(text=text), answer(content="x" * 300))
+            assert scanner.scan_sessions()[0].title == text
+
+
+def test_claude_transcript_when_it_outgrows_one_read_then_the_old_result_is_dropped(scene, monkeypatch):
+    monkeypatch.setattr(follower, "READ_BYTES", 500)
+    start_claude(scene, prompt(), answer())
+    with scene.open_scanner() as scanner:
+        assert scanner.scan_sessions()[0].finished
+        start_claude(scene, prompt(), answer(), prompt(-9), {"type": "progress", "text": "x" * 1000})
+        assert not scanner.scan_sessions()[0].finished
 
 
 def test_finished_turn_when_marked_as_seen_then_only_the_next_one_is_unseen(scene):
@@ -291,6 +317,12 @@ def test_inferred_session_when_not_this_interactive_runs_then_it_is_not_shown(sc
     scene.processes.add(500, "pi", *argv, **{"terminal": "pts/1", **folder, **process})
     write_pi_log(scene, **log)
     assert [session.report.state for session in scene.scan()] == states
+
+
+def test_conversation_when_last_written_before_a_process_began_then_it_is_not_that_ones():
+    old, young = (InteractiveAgentProcess(pid, "pi", "/p", "", at, ()) for pid, at in ((1, NOW - 900), (2, NOW)))
+    conversation = StoredConversation("c1", NOW - 500, NOW - 100)
+    assert match_conversations_to_processes([old, young], [conversation]) == {old: conversation}
 
 
 def test_inferred_session_when_its_agent_relaunches_or_exits_then_it_is_listed_once_and_then_not(scene):
