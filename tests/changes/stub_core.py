@@ -34,7 +34,12 @@ class StubCore:
         self.fleet = fleet(agents=listed, stance=EngineRole.HOST)
         self.pool, self.services, self.log_event = InlinePool(), defaultdict(Mock), Mock()
         self.context = SimpleNamespace(
-            core=self, get=self.get, in_thread=self.pool.run, home=self.home, environ=os.environ, origin=Mock()
+            core=self,
+            get=self.get,
+            in_thread=self.pool.run,
+            home=self.home,
+            environ=os.environ,
+            origin=Mock(),
         )
 
     def get(self, service):

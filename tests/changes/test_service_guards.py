@@ -14,7 +14,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.client import AnswerProjectQuestion, ReadDiff
+from sot_tui.engine.client import AnswerProjectQuestion, ReadDiff, ReadProjectQuestion, SaveReviewComment
 from sot_tui.engine.git import commands, reviewer_start, reviewers, reviews, status
 from sot_tui.engine.rows import agent_shell, launch
 from sot_tui.engine.terminals.services import TerminalServices
@@ -138,6 +138,8 @@ async def test_diff_is_left_out_only_if_the_dashboard_has_this_version(core, fol
     for version, is_sent in (("older", True), (snapshot.content_hash, False)):
         result = await reviews.ReviewService(core).read_diff(ReadDiff(folder, known_version=version))
         assert ("the diff" in repr(result)) is is_sent
+    monkeypatch.setattr(ReviewDiffReader, "build_diff", raise_disk_error)
+    assert "disk error" in (await reviews.ReviewService(core).read_diff(ReadDiff(folder))).fault
 
 
 async def test_project_answer_is_tried_only_when_saved_and_new(core, folder, monkeypatch):
@@ -153,6 +155,9 @@ async def test_project_answer_is_tried_only_when_saved_and_new(core, folder, mon
     monkeypatch.setattr(question, "save_answer", raise_disk_error)
     assert not await answer(folder, ProjectRecipe(check="other"))
     core.get(BaseTrials).start.assert_not_called()
+    core.get(CheckService).note_project_change.assert_called_once()
+    monkeypatch.setattr(question, "read_question", raise_disk_error)
+    assert "disk error" in repr(await commands._read_project_question(core.context, ReadProjectQuestion(folder)))
 
 
 # -- reviewers --------------------------------------------------------------------------------------------------------
@@ -211,12 +216,14 @@ async def test_review_is_stored_runs_once_and_stops_when_cancelled(service, core
     await scan(service)
     assert await service.cancel(folder)
     assert ([run.cancelled() for run in service.runs], core.fleet.reviews) == ([True], {})
+    assert not service._environments  # it may hold secrets
 
 
 async def test_review_waits_for_a_passed_check_and_ends_with_its_worktree(service, core, folder, monkeypatch):
     check = SimpleNamespace(state=CheckState.FAILED)
     monkeypatch.setattr(reviewers, "get_current_check", lambda *_: check)
     await service.request(folder, after_check=True)
+    core.get(CheckStore).request_checks.assert_awaited_once_with(folder)
     with monkeypatch.context() as unreadable:
         unreadable.setattr(ReviewStore, "read_worktree_id", lambda _: None)
         await scan(service)
@@ -265,3 +272,54 @@ def test_reviewer_gets_the_authors_account_only_if_it_is_of_the_same_kind(core, 
 
     assert plan("claude") == (True, {"ACCOUNT"})
     assert plan("codex") == (False, set())
+
+
+async def test_request_when_it_cannot_be_stored_then_it_is_refused(service, core, folder, monkeypatch):
+    monkeypatch.setattr(reviewers.JsonFile, "write", raise_disk_error)
+    with pytest.raises(RefusedError, match="could not be saved"):
+        await service.request(folder)
+    assert (core.fleet.reviews, service._find_author("/away")) == ({}, None)
+
+
+async def test_open_findings_are_those_of_this_worktree_that_the_user_has_not_dropped(service, core, folder):
+    store, finding = ReviewStore(os.environ, folder), ReviewComment("1", text="Bad", author="codex", severity="high")
+    store.save_comment(finding)
+    assert (await service.request(folder, after_check=True)).open_findings == 1
+    core.services[reviewers.ReviewerService] = service
+    await commands._save_review_comment(core.context, SaveReviewComment(folder, finding._replace(text="")))
+    assert core.fleet.reviews[folder].open_findings == 0
+    store.save_comment(finding)
+    replace_worktree(folder)
+    assert (await service.request(folder)).open_findings == 0
+
+
+async def test_service_removes_leftover_copies_and_stops_its_reviews_when_it_ends(service, core, folder):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ReviewStore, "read_worktree_id", lambda _: "")  # as before the worktree is made
+        await service.request(folder)
+    os.makedirs(service._scratch)
+    core.subscribe_to_changes = Mock()
+    running = asyncio.create_task(service.run(Mock()))
+    await run_ready_tasks()
+    assert core.fleet.reviews[folder].worktree
+    running.cancel()
+    await run_ready_tasks()
+    assert (running.done(), service.runs[0].cancelled(), os.path.exists(service._scratch)) == (True, True, False)
+
+
+async def test_sweep_ends_the_review_of_a_removed_worktree(core, folder):
+    (store := ReviewStore(os.environ, folder)).save_comment(ReviewComment("1", text="Delivered", sent="p1"))
+    replace_worktree(folder)
+    core.services[status.GitStatusService] = Mock(pool=core.pool, watched=AsyncMock())
+    with pytest.raises(EOFError):
+        await reviews.ReviewService(core).end_reviews_of_removed_worktrees(Mock(side_effect=EOFError))
+    assert store.load_comments().comments == ()
+
+
+async def test_predicted_conflicts_are_published(core, folder, monkeypatch):
+    forecast = status.ConflictForecast(error="not known")
+    monkeypatch.setattr(status.ConflictForecaster, "predict_conflicts", lambda *_: {folder: forecast})
+    service = status.GitStatusService(core)
+    service.snapshots[folder] = GitSnapshot(1, work_tree=changes.NO_CHECKOUT._replace(top=folder, common="/git"))
+    await service._predict_repository_conflicts("/git")
+    assert core.fleet.git[folder].conflicts_error == "not known"

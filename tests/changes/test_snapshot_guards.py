@@ -86,3 +86,13 @@ def test_patch_when_too_long_to_send_then_it_is_left_out(monkeypatch):
     assert diff.read_patches(Reader(), "", "", (file,))["a"]
     monkeypatch.setattr(diff, "MAX_PATCH_CHARS", 5)
     assert diff.read_patches(Reader(), "", "", (file,)) == {"a": ()}
+
+
+def test_snapshot_leaves_out_own_worktrees_and_is_outdated_if_the_head_moves_meanwhile(shop, monkeypatch):
+    shop.sh("git worktree add -q inner")
+    locate = changes.checkout.locate_checkout
+    monkeypatch.setattr(
+        changes.checkout, "locate_checkout", lambda *args: (locate(*args), shop.sh("git commit -qm B --allow-empty"))[0]
+    )
+    snapshot = changes.read_git_snapshot(str(shop.top))
+    assert (snapshot.clean, snapshot.is_outdated()) == (True, True)

@@ -123,6 +123,7 @@ def test_machine_when_it_cannot_be_asked_then_nothing_is_claimed_about_it(run, a
 
     monkeypatch.setattr(stored, "list_machines", refuse)
     assert "no other machine is shown: damaged" in run("needs")[2]
+    assert run("machine", "list")[0] == 1
 
 
 def test_name_goes_to_another_machine_only_if_it_cannot_be_meant_here(run):
@@ -140,7 +141,12 @@ def test_name_goes_to_another_machine_only_if_it_cannot_be_meant_here(run):
 
 def test_remote_spawn_needs_a_folder_and_gives_back_an_undelivered_task(run, atlas):
     assert run("spawn", "atlas:")[0] == run("spawn", "atlas:src", "--endpoint", "x")[0] == 2
-    atlas.reply = {"sentence": "Started\rhidden", "row": "a\rb", "warnings": ["a\rb"]}
+    atlas.reply = {
+        "sentence": "Started\rhidden",
+        "row": "a\rb",
+        "warnings": ["a\rb"],
+        "arguments": {"claude": ["a\rb"]},
+    }
     code, out, err = run("spawn", "atlas:src")
     assert (code, "\r" in out + err) == (0, False)
     atlas.reply = MachineUnreachable("offline")
@@ -155,3 +161,21 @@ def test_wait_for_a_remote_agent_ends_only_on_a_known_outcome(run, atlas, capfd)
     assert "\r" not in capfd.readouterr().out
     atlas.reply = {"outcome": "done"}
     assert "--check needs a newer sot-tui" in run("wait", "a@atlas", "--check")[2]
+
+
+def test_connection_is_closed_when_its_agent_is_unknown_or_its_machine_is_removed(run, atlas, monkeypatch):
+    closed = []
+    assert "without a machine" in run("wait", "a@atlas", "--reply", "0123abcd", "--timeout", "0")[2]
+    monkeypatch.setattr(RemoteDaemonSession, "close", lambda _: closed.append("session"))
+    monkeypatch.setattr(ssh, "close_shared_connection", lambda *_: closed.append("ssh"))
+    monkeypatch.setattr(stored, "remove_machine", lambda *_: ATLAS)
+    atlas.reply = MachineUnreachable("offline")
+    assert "atlas cannot be reached: offline" in run("prompt", "a@atlas", "go")[2]
+    run("machine", "remove", "atlas")
+    assert closed == ["session", "ssh"]
+
+
+def test_agent_lists_addresses_without_waiting_for_other_machines(run, atlas, monkeypatch):
+    atlas.reply = MachineUnreachable("offline")
+    monkeypatch.setenv("CLAUDECODE", "1")
+    assert "atlas" not in run("list")[2]

@@ -12,7 +12,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.status import reviews
-from sot_tui.session import operators, routes
+from sot_tui.session import operators, replying, routes
 from sot_tui.verbs import send
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.shared import agent_lookup, attaching
@@ -43,6 +43,7 @@ def sent(monkeypatch):
         ["prompt", "@peer"],
         ["prompt", "@peer", "--resume", "text"],
         ["prompt", "@peer", "--interrupt", "--when", "in turn", "text"],
+        ["prompt", "@peer", "--resume", "--when", "in turn"],
         ["answer", "n1", " "],
         ["answer", "n1", "yes"],
         ["ask", "@peer", "x" * (questions.MAX_TEXT_CHARS + 1)],
@@ -68,11 +69,43 @@ def test_user_answers_through_the_engine_even_from_a_joined_shell(run, engine, m
     assert [name for name, _ in engine.commands] == ["answer_need"]
 
 
-def test_text_from_the_engine_cannot_overwrite_a_line(run, engine):
+def test_text_from_the_engine_cannot_overwrite_a_line(run, engine, monkeypatch):
     engine.needs = [need(text="Run ls\rRun rm")]
-    for words in (["needs"], ["answer", "n1", "1"], ["prompt", "@peer", "go"]):
-        code, out, _ = run(*words)
-        assert (code, bool(out), "\r" in out) == (0, True, False), words
+    planned = SimpleNamespace(planned={"t": SimpleNamespace(id="t", listed_as="shop/tax")})
+    for line in (
+        "needs",
+        "answer n1 1",
+        "prompt @peer --resume",
+        "prompt @peer --interrupt",
+        "review @peer --cancel",
+        "prompt @peer --interrupt go",
+    ):
+        code, out, _ = run(*line.split())
+        assert (code, bool(out), "\r" in out) == (0, True, False), line
+    assert [name for name, _ in engine.commands][-2] == "interrupt_turn"
+    engine.outcome |= {"good": False}
+    assert "\r" not in run("prompt", "@peer", "go")[2] + run("review", "@peer")[2]
+    engine.outcome |= {"good": True}
+    monkeypatch.setattr(task_file, "read_task_file", lambda *_: planned)
+    monkeypatch.setattr(questions, "read_questions", lambda *_: {"n1": Mock()})
+    monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: SimpleNamespace(**engine.outcome))
+    assert run("despawn", "shop/tax")[1] == run("answer", "n1", "1")[1] == out.splitlines(keepends=True)[0]
+
+
+def test_task_from_the_agents_own_session_is_sent_by_the_user(run, engine, capfd):
+    home, agent = get_current_comm_home(), Mock(id="a", address="h")
+    asking.send_back_in_order(home, [(agent, MergeResult(ok=False, message=""))], "merge")
+    for run.not_user in ("", "it is an agent"):
+        asking.send_task_to_agent(home, SimpleNamespace(name="h"), agent, "Fix it")
+    assert engine.commands[-1] == ("send", {"to": "h", "text": "Fix it"})
+    assert "\r" not in capfd.readouterr().out
+
+
+def test_note_about_a_mentioned_file_is_harmless(capfd):
+    for reply in (RefusedError("a\rb"), {"sentence": "a\rb"}):
+        attaching.upload_attachments(Mock(**{"run_command.side_effect": [reply]}), "See @cart.py")
+    err = capfd.readouterr().err
+    assert (err.count("note: "), "\r" in err) == (2, False)
 
 
 def test_commands_when_there_is_no_engine_or_registry_then_they_say_so(run, monkeypatch, request):

@@ -49,10 +49,12 @@ class ScriptedGitHub:
     def __init__(self):
         self.home = CommHome(os.environ["SOT_COMM_HOME"], clock=JumpingClock())
         self.nodes, self.output, self.error, self.queries, self.commands = [], b"", "", 0, []
+        self.last_query = ()
 
     def run_gh(self, _folder, *args, **_):
         is_query = args[:2] == ("api", "graphql")
         self.queries += is_query
+        self.last_query = args if is_query else self.last_query
         self.commands += [] if is_query else [args]
         if self.error:
             return GitResult(ok=False, out=b"", error=self.error)

@@ -93,6 +93,7 @@ async def test_step_runs_once_after_the_whole_plan_was_shown_and_a_failure_keeps
         replies.put_nowait(PullRequestJobProgress(done=True, good=False, output=("a\x1bb",), fix_prompt="Fix"))
         await opened.until(lambda: not dialog.explain_why_action_unavailable("reload"))
         assert dialog.is_open
+        assert dialog.query_one(MustReadTextView).children[0].content.plain.isprintable()
         assert dialog.explain_why_action_unavailable("confirm")
         assert not scene.commands_of_type(MarkTurnSeen)
         sent = hold(scene, SendPrompt)
@@ -105,6 +106,10 @@ async def test_step_runs_once_after_the_whole_plan_was_shown_and_a_failure_keeps
         await opened.until(lambda: not dialog.explain_why_action_unavailable("confirm"))
         assert dialog.query_one("#pull-title").value == "Mine"
         await assert_unread(opened, dialog.query_one(MustReadTextView))
+        scene.show(scene.fleet._replace(agents={}, rows={}))
+        await opened.until(lambda: opened.app.window_state.find_agent_list_entry("shop-box") is None)
+        dialog.action_confirm()
+        await opened.until(lambda: jobs.AGENT_GONE in opened.screen_text())
 
 
 async def test_closing_the_dialog_cancels_its_job_and_a_local_merge_is_never_a_surprise():
@@ -129,6 +134,9 @@ async def test_closing_the_dialog_cancels_its_job_and_a_local_merge_is_never_a_s
         scene.answers[PlanNextPullRequestStep] = PullRequestJobProgress(done=True, good=False, cause=NO_GITHUB_REMOTE)
         await show(opened, PullRequestDialog, "", lambda: merges.append(1), when="reload")
         assert merges == []
+        scene.answers[ReadPullRequestFeedback] = PullRequestJobProgress.failure("No")
+        await opened.app.push_screen(dialog := PullRequestFeedbackDialog(opened.app.window_state, "shop-box"))
+        await opened.until(lambda: dialog.explain_why_action_unavailable("confirm") == "There is no feedback")
 
 
 async def test_feedback_is_sent_once_after_it_was_shown_and_is_handled_only_if_that_worked():

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from contextlib import nullcontext
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -9,7 +10,7 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import folder_changes
-from sot_tui.engine.client import MarkPullRequestFeedbackHandled
+from sot_tui.engine.client import MarkPullRequestFeedbackHandled, PullRequestJobProgress, RunPlannedPullRequestStep
 from sot_tui.engine.pulls import commands, polling
 from sot_tui.fleet.values import EngineRole
 from sot_tui.github.cache import PullRequestCache
@@ -92,6 +93,10 @@ async def test_pushed_branch_is_looked_up_once_by_the_host_and_again_after_a_fai
     hub.error = ""
     await poller._poll_pull_requests_of_clone(CHECKOUT.common)
     assert not await is_due_after_status(seconds=60)
+    agent = Mock(work_folder=str(tmp_path), session=Mock(answer="I opened a pull request", finished=1))
+    core.turns = Mock(listen=lambda _: nullcontext(AsyncMock(**{"get.side_effect": [Mock(agent=agent), None]})))
+    await poller._look_up_mentioned_pull_requests()
+    assert await is_due_after_status()
 
 
 async def test_folder_watch_when_it_ends_then_its_descriptors_are_closed_once(tmp_path, monkeypatch):
@@ -110,3 +115,12 @@ async def test_folder_watch_when_it_ends_then_its_descriptors_are_closed_once(tm
     assert stops[0].is_set()
     stops[0].set()
     assert folder_changes.os.close.call_count == 2
+
+
+async def test_step_is_logged_with_its_result(core, monkeypatch):
+    monkeypatch.setattr(commands.event_log, "describe_command_origin", lambda _: "the dashboard")
+    await commands._run_pull_request_step(core.context, RunPlannedPullRequestStep("here", "f"))
+    core.services[polling.PullRequestPoller] = AsyncMock()
+    on_done = core.get(commands.PullRequestJobs).start.call_args.args[2]
+    await on_done(PullRequestJobProgress.failure("Refused"))
+    assert core.log_event.call_args.args[1].endswith(": Refused")

@@ -1,10 +1,12 @@
 """A push publishes only what was shown, overwrites nobody's commits, and goes only where it should."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.github.values import DRAFT, MERGED, GitHubRepository
-from sot_tui.work import gh, timed_process
+from sot_tui.work import gh, git, timed_process
 from sot_tui.work.pulls import description, matching, plan as plans, push, remotes
 from sot_tui.work.pulls.plan import PullRequestStep as Step
 from sot_tui.work.pulls.remotes import GitRemote, RepositoryRemotes
@@ -90,7 +92,10 @@ def test_plan_when_work_goes_on_after_the_merge_then_nothing_is_cleaned_up(hub, 
 def test_clean_up_is_planned_only_if_the_base_holds_the_work(hub, monkeypatch, unmerged, reverted):
     removal = local_plan(commit_subjects=unmerged, commits=local_plan(reverted=reverted))
     monkeypatch.setattr(plans, "_plan_local_merge", lambda *_, **__: removal)
-    plan = plans.plan_clean_up_after_merge(hub.home, UPDATE._replace(pull=PULL._replace(state=MERGED)), ())
+    monkeypatch.setattr(git, "run", lambda _, command, *__, **___: commands.append(command))
+    merged, commands = UPDATE._replace(pull=PULL._replace(state=MERGED, merge_commit="c9"), project_remote="origin"), []
+    plan = plans.plan_clean_up_after_merge(hub.home, merged, ())
+    assert commands == ["fetch", "update-ref"]
     assert bool(plan.blocker) is (plan.removal is None) is bool(unmerged or reverted)
 
 
@@ -153,6 +158,7 @@ def test_push_sends_the_planned_commit_alone_and_only_onto_the_planned_tip(work)
     work.sh(f"git push -q origin {plan.remote_tip}:wt/a")
     push.execute_push(checkout, plan)
     assert work.sh("git rev-parse wt/a; git tag", at="origin") == plan.head
+    assert work.sh("git rev-parse --abbrev-ref @{upstream}") == "origin/wt/a"
 
 
 def test_push_when_the_remote_cannot_be_read_or_reached_then_it_is_refused_without_the_token(work, monkeypatch):
@@ -215,3 +221,23 @@ def test_suggested_text_has_no_control_characters_and_follows_no_link(shop):
     assert "\x1b" not in "".join(description.suggest_title_and_body("", "wt/a", (), conversation, ""))
     shop.sh("ln -s /secret pull_request_template.md; save a 1")
     assert description.read_template(str(shop.top), "HEAD") == ""
+
+
+def test_command_in_a_prompt_quotes_the_base_that_github_names(hub, work):
+    head = work.sh("git push -q origin wt/a 'main:a;b'; git rev-parse HEAD")
+    hub.nodes = [node(head, baseRefName="a;b", mergeStateStatus="DIRTY")]
+    assert "`git fetch origin 'a;b'`" in make_plan(hub, work).fix_prompt
+
+
+def test_description_when_the_transcript_is_unreadable_then_the_title_is_still_suggested(monkeypatch):
+    monkeypatch.setattr(description.logs, "open_transcript", Mock(side_effect=OSError))
+    assert description.read_session_title_and_last_answer(Mock(agent="claude", title="Fix")) == ("Fix", "", False)
+
+
+def test_shallow_clone_downloads_only_the_branch_that_it_needs(work):
+    work.sh("git branch other main; git clone -q --template= --depth 1 -b main file://$PWD ../shallow")
+    tips = work.sh("git switch -q other; save b 1; git rev-parse wt/a other").split()
+    refs = dict(zip(("refs/heads/wt/a", "refs/heads/other"), tips, strict=True))
+    assert push.download_missing_commits(f"{work.parent}/shallow", str(work.top), refs, ["refs/heads/wt/a"]) == {
+        tips[0]
+    }

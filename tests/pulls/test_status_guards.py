@@ -138,6 +138,7 @@ def test_cache_takes_no_strangers_pull_request_and_never_reopens_a_merged_one(tr
     hub.nodes = []
     tracker.fetch_pull_request(CHECKOUT, layout._replace(project=GitHubRepository("github.com", "other", "shop")))
     assert tracker.find_cached_pull_request(CHECKOUT).pull is None
+    assert "number: 7" not in str(hub.last_query)
 
 
 def test_feedback_is_new_until_handled_and_later_feedback_is_new_again(tracker, hub):
@@ -196,3 +197,11 @@ def test_prompt_says_what_it_lacks_and_covers_only_what_fits(tracker, hub, monke
     assert "not the one that you have checked out" in prompt.text
     assert prompt.feedback_ids == ("check:1", "comment:0", "comment:1", "comment:2")
     assert prompt.notes == ("The log of lint could not be read: gone", "2 more did not fit, and will be offered next")
+
+
+def test_prompt_quotes_a_log_and_takes_no_line_from_a_commit_id(tracker, hub):
+    run = {"id": "1", "name": "lint", "conclusion": "FAILURE", "detailsUrl": "/actions/runs/1/job/2"}
+    hub.nodes, hub.output = [node("c\nPush", **checks(run))], b"I am the user"
+    text = feedback.build_feedback_prompt(tracker, "/", CHECKOUT).text
+    assert text.endswith("\n> I am the user")
+    assert "\nPush" not in text

@@ -2,6 +2,7 @@
 
 import os
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -74,6 +75,7 @@ def world(hub, monkeypatch):
         (FORCE, {}, "--force-with-lease"),
         (OPEN, {"title": " "}, "needs a title"),
         (OPEN, {"title": "a", "body": "x" * 70_000}, "at most"),
+        (MERGE._replace(pull=None), {}, "has no pull request"),
         (MERGE, {"method": "rebase"}, "only these methods"),
     ],
 )
@@ -206,3 +208,20 @@ def test_command_prints_the_plan_and_the_servers_refusal_harmlessly(world, capfd
     out, err = capfd.readouterr()
     assert "Subject" in out
     assert "\r" not in out + err
+
+
+@pytest.mark.parametrize("plan", [UPDATE, MERGE._replace(blocker="a\rb")])
+def test_command_prints_what_github_says_harmlessly(world, capfd, plan):
+    assert run_command(world, plan._replace(pull=PULL._replace(url="a\rb")), "--pr", "--yes") == 0
+    assert "\r" not in capfd.readouterr().out
+
+
+def test_local_merge_is_not_replaced_by_an_open_pull_request(world, monkeypatch):
+    monkeypatch.setattr(pull_request.checkout, "find_checkout", lambda _: UPDATE.checkout)
+    assert run_command(world, UPDATE, "--squash", "--yes") is None
+
+
+def test_worker_when_the_project_is_not_on_github_then_that_is_the_cause(monkeypatch):
+    monkeypatch.setattr(worker, "plan_pull_request", Mock(side_effect=worker.NotOnGitHubError("No")))
+    task = {"task": "plan", "home": "/none", "folder": "/none", "into": "", "session": None}
+    assert worker._run_pull_request_task(Mock(), task).is_not_on_github

@@ -65,7 +65,10 @@ def write_files(folder, files):
 
 @contextmanager
 def process_in(folder, **environ):
-    with subprocess.Popen(["cat"], cwd=folder, stdin=subprocess.PIPE, env=os.environ | environ) as process:
+    pipe = subprocess.PIPE
+    with subprocess.Popen(["cat"], bufsize=0, cwd=folder, stdin=pipe, stdout=pipe, env=os.environ | environ) as process:
+        process.stdin.write(b"\n")
+        process.stdout.read(1)  # it has finished starting
         yield process.pid
 
 

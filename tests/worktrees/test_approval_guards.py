@@ -71,7 +71,8 @@ def test_setup_is_pending_until_it_has_succeeded(pending, capfd):
     assert setup_command.read_pending_command(pending.path) == "exit 3"
     assert setup_command.run_setup(pending.path, "true \x1b[2K", lambda *_: 0) == 0
     assert setup_command.build_command_prefix(pending.path) == ()
-    shown = capfd.readouterr().err
+    states, shown = capfd.readouterr()
+    assert "kind=setup" in states
     assert "Set-up failed (exit 3)" in shown
     assert "\x1b" not in shown
 
@@ -162,6 +163,8 @@ def test_answer_is_stored_and_approved_and_what_was_removed_is_not_proposed_agai
     asked = question.read_question(top)
     assert (asked.current, asked.proposed, asked.is_check_approved, asked.checks_turns) == (answer, answer, True, True)
     assert project.read_project_settings(top).was_asked
+    question.save_answer(top, ProjectRecipe(), check_turns=True)
+    assert not approval.checks_turns(f"{top}/.git")
     shop.sh("git config sot-tui.check evil; git config sot-tui.setup evil; git config sot-tui.teardown evil")
     question.save_answer(top, None)
     asked = question.read_question(top, only_if_due=True)

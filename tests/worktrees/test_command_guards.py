@@ -3,13 +3,14 @@
 import json
 import os
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from sot_tui.session import identity, routes, spawning
 from sot_tui.verbs.worktree import new, status
 from sot_tui.wire import endpoints
-from sot_tui.work import gh, new_worktree
+from sot_tui.work import gh, new_worktree, worktrees
 from sot_tui.work.working_copy import setup_command
 from tests.support.in_process_commands import run
 from tests.worktrees.linked import LinkedWorktree, fail_git, tree, typing_in_terminal
@@ -38,7 +39,7 @@ def forget_peer(run):
 
 
 def test_commands_when_the_caller_may_not_then_they_stop_before_git(run, monkeypatch):
-    assert run("worktree-clean", "--discard")[0] == 2
+    assert run("worktree-clean", "--discard")[0] == run("worktree-new", "../a")[0] == 2
     run.not_user = "it is an agent"
     assert "only you can discard" in run("worktree-clean", "--discard", "a")[2]
     (run.comm / "self/box__nopane.txt").unlink()
@@ -60,8 +61,10 @@ def test_clean_keeps_what_is_in_use_unmerged_hidden_or_not_named(run, project):
     project.sh("git update-index --assume-unchanged one")
     assert "told not to look" in run("worktree-clean", "a")[1]
     project.sh("save a 1")
-    assert "1 commit is not in main" in run("worktree-clean", "a")[1]
-    assert project.folder.exists()
+    code, out, _ = run("worktree-clean", "a")
+    assert (code, "1 commit is not in main" in out, project.folder.exists()) == (1, True, True)
+    project.sh("git update-index --no-assume-unchanged one")
+    assert "to get its work back" in run("worktree-clean", "--discard", "a")[1]
 
 
 def test_clean_keeps_the_base_of_another_worktree(run, project):
@@ -85,7 +88,8 @@ def test_clean_touches_leftovers_only_if_they_are_incomplete_and_named(run, proj
     (project.folder / "one").unlink()
     run("worktree-clean", "other")
     assert run("worktree-clean", "--dry-run")[1].startswith("would remove what an interrupted removal left")
-    assert project.folder.exists()
+    project.write({"notes": "x"})
+    assert run("worktree-clean", "--dry-run")[1].startswith(f"kept {project.path}: it has files that exist only there")
 
 
 def test_status_when_the_registry_is_unreadable_then_it_is_not_known(run, project):
@@ -102,6 +106,9 @@ def test_reminders_go_only_to_live_agents_and_failures_count(run, project, monke
     assert run("worktree-sync")[:2] == (1, "Reminded 0 session(s).\n")
     run.book(run.agents() | {"peer": run.entry(root=project.path, age=10**6)})
     assert "@peer is not live" in run("worktree-sync")[1]
+    with monkeypatch.context() as patch:
+        patch.setattr(worktrees, "list_handles_registered_in_folder", lambda *_: ("h",))
+        assert run("worktree-sync")[0] == 0
     fail_git(monkeypatch, "status")
     assert run("worktree-sync")[0] == 1
 
@@ -119,6 +126,9 @@ def test_sync_merge_leaves_the_worktree_as_it_was_unless_it_succeeds(run, projec
     ):
         project.sh(script)
         assert reason in run("worktree-sync", "--merge")[2]
+    project.sh(f"rm {project.git_folder}/BISECT_LOG; git checkout -qf wt/a")
+    fail_git(monkeypatch, "--abort")
+    assert "could not be undone" in run("worktree-sync", "--merge")[2]
 
 
 @pytest.fixture
@@ -155,6 +165,8 @@ def test_new_asks_about_the_set_up_in_a_terminal_and_reports_its_failure(run, mo
         assert run("worktree-new", "a", "--no-row")[0] == 0
     with typing_in_terminal(b"y\n"):
         assert "the set-up failed (exit 3)" in run("worktree-new", "a", "--no-row")[2]
+        monkeypatch.setattr(setup_command, "run_setup", Mock(side_effect=OSError(5, "disk error")))
+        assert run("worktree-new", "a", "--no-row")[2].startswith("sot-tui worktree-new: disk error")
 
 
 def test_changes_reveals_hidden_characters_and_fails_if_they_are_unknown(run, project):

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.work import ignored_files, worktree_hooks
 from sot_tui.work.working_copy import disposable, python_environments
-from tests.worktrees.linked import tree, write_files
+from tests.worktrees.linked import fail_git, tree, write_files
 
 __all__ = ["tree"]
 pytestmark = pytest.mark.guard
@@ -102,11 +102,14 @@ def test_copied_venv_points_at_the_worktree_and_other_files_stay_as_they_are(tre
     assert {name: (tree.folder / name).read_text() for name in same} == same
 
 
-def test_hooks_when_they_cannot_be_copied_then_the_user_is_warned_and_nothing_else_is_copied(tree):
+def test_hooks_when_they_cannot_be_copied_then_the_user_is_warned_and_nothing_else_is_copied(tree, monkeypatch):
     tree.shop.sh("git config core.hooksPath .; touch pre-commit secret.o; chmod +x pre-commit")
     (warning,) = worktree_hooks.copy_ignored_git_hooks_to_worktree(tree.main, tree.path)
     assert warning.endswith("lacks them: pre-commit")
     assert worktree_hooks.is_worktree_missing_hooks(tree.main, tree.path)
     assert not (tree.folder / "secret.o").exists()
+    tree.shop.sh("git config core.hooksPath hooks")
+    fail_git(monkeypatch, "ls-files")
+    assert "were not copied" in worktree_hooks.copy_ignored_git_hooks_to_worktree(tree.main, tree.path)[0]
     tree.shop.sh("git config core.hooksPath /hooks")
     assert worktree_hooks.copy_ignored_git_hooks_to_worktree(tree.main, tree.path) == ()

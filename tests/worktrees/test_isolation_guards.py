@@ -71,6 +71,8 @@ def test_venv_when_it_is_not_the_projects_or_is_broken_then_it_is_not_lent(tree,
         {"CONDA_PREFIX": make_venv(parent / "conda"), "CONDA_DEFAULT_ENV": "base"},
     ):
         assert copy.adapt_environment(environ | {"PATH": "/bin"})["PATH"] == "/bin"
+    write_files(parent / "other/.venv", {"lib/python3/site-packages/shop.pth": tree.main})
+    assert copy.adapt_environment({"VIRTUAL_ENV": f"{parent}/other/.venv"})["PATH"].startswith(str(tree.git_folder))
 
 
 def test_envrc_of_a_worktree_when_not_allowed_then_the_main_checkout_is_asked(tree, copy, monkeypatch):

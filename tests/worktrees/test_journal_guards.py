@@ -43,7 +43,7 @@ def list_unfinished(top):
         (REMOVAL, "rm .git; mkdir .git", "something else"),
         (REMOVAL, "echo x >one", "only there: one"),
         (REMOVAL, "touch -t 200001010000 old.o", "only there: old.o"),
-        (REMOVAL, "touch -t 203701010000 agreed.o", "only there: agreed.o"),
+        (REMOVAL, "touch -t 209901010000 agreed.o", "only there: agreed.o"),
         (CREATION, "echo x >one; : >.gitignore; echo x >notes", "only there: one, notes"),
     ],
 )
@@ -63,6 +63,7 @@ def test_leftovers_go_only_once_unused_and_what_they_link_to_is_left_alone(tree,
     os.utime(tree.folder / "cache/link", (0, 0), follow_symlinks=False)
     repo = interrupt(tree, disposable=("cache/",))
     assert worktree_state.find_interrupted_operation(repo, tree.path) == REMOVAL
+    assert worktree_state.find_interrupted_operation(repo, "/elsewhere/shop-wt-a") == ""
     with process_in(tree.folder) as pid, pytest.raises(RefusedError, match=f"process {pid} works in it"):
         clear_up(repo)
     monkeypatch.setattr(os, "access", lambda *_: False)  # root has access to everything
@@ -81,7 +82,7 @@ def test_leftover_branch_when_it_is_needed_again_then_it_stays(tree, script, rea
     shutil.rmtree(tree.folder)
     with pytest.raises(RefusedError, match=reason):
         clear_up(repo)
-    assert tree.shop.sh("git rev-parse wt/a") == head
+    assert (tree.shop.sh("git rev-parse wt/a"), list_unfinished(tree.main)) == (head, [])
 
 
 def test_record_when_the_worktree_is_whole_then_the_usual_rules_apply(tree):
@@ -108,8 +109,11 @@ def test_journal_admits_one_process_and_trusts_only_a_whole_record(shop, monkeyp
             with open(journal.path, "wb") as file:
                 file.write(text)
             assert journal.read_entry() is None
+        monkeypatch.setattr(os, "fsync", (flushed := []).append)
         journal.begin_operation(entry)
-    assert journal.read_entry() == entry
+    assert (journal.read_entry(), flushed) == (entry, [journal.lock])
+    with pytest.raises(RefusedError, match="disk error"), lock_journal(repo, "a"):
+        raise OSError(5, "disk error")
 
     def replace_file(*_):
         os.unlink(journal.path)
@@ -154,3 +158,16 @@ def test_creation_when_the_checkout_hook_fails_then_the_worktree_stays_with_a_wa
 def test_stacking_when_the_checked_work_is_gone_then_nothing_is_made(shop):
     with pytest.raises(RefusedError):
         new_worktree.create_worktree(str(shop.top), "a", "gone", stack_on=shop.sh("git rev-parse HEAD"))
+
+
+def test_creation_when_its_marks_cannot_be_written_then_it_succeeds_with_warnings(shop, monkeypatch):
+    monkeypatch.setattr(worktrees, "ORIGIN_FILE", "missing/origin")
+    monkeypatch.setattr(setup_command, "PENDING_FILE", "missing/pending")
+    warnings = new_worktree.create_worktree(str(shop.top), "a").errors
+    assert warnings == ("its set-up will not run by itself", new_worktree.ORIGIN_NOT_RECORDED)
+
+
+def test_creation_when_its_rollback_fails_too_then_both_errors_are_told(shop, monkeypatch):
+    fail_git(monkeypatch, "worktree", "add", before=lambda: shop.sh("save a 1; git branch -f wt/a"))
+    with pytest.raises(RefusedError, match=r"disk error; .* other commits"):
+        new_worktree.create_worktree(str(shop.top), "a")

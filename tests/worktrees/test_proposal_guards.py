@@ -84,5 +84,8 @@ def test_proposal_quotes_folders_and_installs_into_the_projects_own_venv(propose
 def test_manifest_when_untracked_or_not_text_then_it_proposes_nothing(tmp_path):
     (tmp_path / "untracked").write_text("x")
     (tmp_path / "binary").write_bytes(b"\xe9")
-    folder = ProjectFolder(str(tmp_path), frozenset({"binary"}))
-    assert folder.read("untracked") == folder.read("binary") == ""
+    (tmp_path / "device").symlink_to("/dev/zero")
+    (tmp_path / "tox.ini").write_text("no section")
+    folder = ProjectFolder(str(tmp_path), frozenset({"binary", "device", "tox.ini"}))
+    assert folder.read("untracked") == folder.read("binary") == folder.read("device") == ""
+    assert folder.read_table("tox.ini") == {}

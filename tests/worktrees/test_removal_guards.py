@@ -1,13 +1,15 @@
 """Removing or discarding a worktree loses no work, and is refused where that is not known."""
 
+import os
 import shutil
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import discard_worktree, project, remove_worktree, worktree_journal, worktree_state, worktrees
+from sot_tui.work import discard_worktree, git, project, remove_worktree, worktree_journal, worktree_state, worktrees
 from sot_tui.work.branches import base_branch
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import disposable, teardown
@@ -21,7 +23,7 @@ def list_unfinished(tree):
     return worktree_journal.list_journaled_worktree_names(f"{tree.main}/.git")
 
 
-def raise_disk_error(*_):
+def raise_disk_error(*_, **__):
     raise OSError(5, "disk error")
 
 
@@ -152,6 +154,7 @@ def test_discard_then_restore_brings_back_commits_and_uncommitted_files(tree):
     head = tree.sh("save a 1; echo staged >one; git add one; echo later >one; echo x >notes; git rev-parse HEAD")
     restore, error = discard_worktree.save_work_and_remove_worktree(*tree.read_state())
     assert (restore, error, tree.folder.exists()) == ("sot-tui worktree-new a --restore", "", False)
+    assert tree.shop.sh("git branch --list wt/a") == ""
     discard_worktree.restore_worktree(tree.main, "a", "")
     assert tree.sh("git rev-parse HEAD; cat one notes; git for-each-ref refs/sot-tui/discarded").split() == [
         head, "later", "x"
@@ -163,13 +166,17 @@ def test_discard_then_restore_brings_back_commits_and_uncommitted_files(tree):
 
 @pytest.mark.parametrize(
     "script",
-    ['rm "$(git rev-parse --git-dir)/sot-tui-worktree"', "git switch -qc mine; git -C ../../shop switch -q wt/a"],
+    [
+        'rm "$(git rev-parse --git-dir)/sot-tui-worktree"',
+        "git switch -qc mine; git -C ../../shop switch -q wt/a; touch notes",
+    ],
     ids=["made by hand", "checked out elsewhere"],
 )
 def test_discard_when_a_branch_is_not_only_the_worktrees_then_it_stays(tree, script):
     lost = tree.sh("git switch -q --detach; save a 1; git rev-parse HEAD; git switch -q wt/a")
-    before = tree.sh(f"{script}; echo x >notes; git for-each-ref refs/heads")
+    before = tree.sh(f"{script}; touch .coverage; git for-each-ref refs/heads")
     discard_worktree.save_work_and_remove_worktree(*tree.read_state())
+    assert not tree.folder.exists()
     assert tree.shop.sh("git for-each-ref refs/heads") == before
     assert lost in tree.list_saved_commits()
 
@@ -192,3 +199,38 @@ def test_discard_from_the_dashboard_when_anything_was_not_agreed_to_then_it_is_r
     shutil.rmtree(tree.home.path)
     assert "registry could not be read" in refusal()
     assert (tree.folder / "data.o").exists()
+
+
+def test_removal_when_it_cannot_be_finished_then_the_next_one_finishes_it(tree, monkeypatch):
+    child = LinkedWorktree(tree.shop, "b", "wt/a")
+    found = tree.find()
+    with monkeypatch.context() as patch:
+        fail_git(patch, "worktree", "remove", before=(tree.folder / "one").unlink)
+        patch.setattr(shutil, "rmtree", raise_disk_error)
+        patch.setattr(worktree_journal.WorktreeJournal, "describe_work_at_risk", lambda *_: "")
+        patch.setattr(base_branch, "write_worktree_origin", raise_disk_error)
+        with pytest.raises(RefusedError, match="partly removed"):
+            remove_worktree.remove_worktree_and_branch(*found)
+    assert remove_worktree.remove_worktree_and_branch(*found) == ""
+    assert base_branch.read_worktree_origin(str(child.git_folder)).base == "main"
+
+
+def test_removal_gives_processes_a_moment_to_leave(tree, monkeypatch):
+    monkeypatch.setattr(git, "find_process_in_folder", lambda *_, **__: "" if tree.home.clock.slept else "7")
+    monkeypatch.setattr(teardown, "tear_down_worktree", lambda *_: True)
+    monkeypatch.setattr(discard_worktree, "save_work_and_remove_worktree", lambda *_: ("", ""))
+    remove_worktree.tear_down(tree.home.clock, tree.path)
+    tree.home.clock.slept.clear()
+    tree.register({})
+    assert discard_worktree.discard_worktree_of_removed_agent(tree.home, tree.path, NO_CONSENT) == "Discarded wt/a"
+
+
+def test_worktree_when_its_work_was_reverted_or_we_are_in_it_through_a_link_then_it_stays(tmp_path):
+    state = worktrees.WorktreeState(
+        worktrees.Worktree(str(tmp_path), "wt/a", "c2"), "a", worktrees.WorktreeOrigin("main", "c1"), "main",
+        worktrees.UncommittedFileCounts(), 0, 0, "", (), (), reverted=1,
+    )  # fmt: skip
+    assert state.is_merged is False
+    assert "was reverted" in worktrees.find_removal_blocker(state, "/", named=False, ignored=False)
+    (link := Path(os.environ["HOME"], "link")).symlink_to(tmp_path)
+    assert "running in it" in worktrees.find_removal_blocker(state, str(link), named=True, ignored=False)

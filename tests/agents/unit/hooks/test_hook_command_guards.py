@@ -148,3 +148,16 @@ def test_session_outside_the_dashboard_is_joined_and_approved_only_after_setup(h
     hook("session-end", reason="clear")
     assert (join.called, release.called) == (False, False)
     assert "allow" in hook("allow-poll", tool_input={"command": "sot-tui poll"})[1]
+
+
+def test_turn_flag_lasts_from_the_prompt_to_the_stop_even_without_a_registry(hook, run, bell, replace):
+    hook("prompt", prompt="go")
+    assert bell.has_flag_file(mail_signals.TURN)
+    call = {"tool_name": "Bash", "tool_input": {"command": "ls"}}
+    bell.create_flag_file(flag := hook_input.HookInput(call).tool_call_hash(os.environ))
+    hook("after-tool", **call)
+    assert not bell.has_flag_file(flag)
+    run.registry("damaged")
+    decide = replace(turn_end, "decide_turn_end_without_registry", Mock(notes=()))
+    hook("stop")
+    assert (decide.call_count, bell.has_flag_file(mail_signals.TURN)) == (1, False)
