@@ -1,6 +1,7 @@
 """A review keeps the user's comments, belongs to one worktree, and never hides or misplaces a change."""
 
 import os
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -138,3 +139,15 @@ def test_diff_since_seen_when_that_version_is_doubtful_or_had_a_conflict_then_no
     git(tree, "reset", "--hard", "main")
     note, files = (snapshot := reader.take_snapshot(str(tree))) and show()
     assert ("had a conflict" in note, files) == (True, {"data.py": ""})
+
+
+def test_review_when_its_folder_was_gone_then_a_later_worktree_does_not_inherit_it(tmp_path):
+    store = ReviewStore(os.environ, str(tmp_path / "gone"))
+    store.save_comment(MINE)
+    assert store.is_worktree_removed()
+
+
+def test_read_only_review_when_objects_are_stored_then_it_writes_elsewhere():
+    os.makedirs(stored := f"{reviews_folder(os.environ)}/objects")
+    with closing(ReviewDiffReader(os.environ, writes=False)) as reader:
+        assert reader._choose_object_folder() != stored

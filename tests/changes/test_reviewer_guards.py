@@ -115,8 +115,9 @@ def test_paths_and_texts_when_hostile_or_huge_then_they_are_inert_and_bounded():
     files = [FileDiff(ChangedFile("a\n=== b", "M"))]
     assert reviewer_run.format_diff(files).count("\n") == 2
     assert len(reviewer_run.build_prompt("", "x" * 300_000)) < 210_000
-    answer = {"summary": "", "findings": [finding("x" * 3000, file="a\n" + "b" * 900, line=10**12)]}
-    (comment,) = reviewer_run.convert_answer(answer, "Codex", (), "/s")
+    answer = {"summary": "\x1b[2J", "findings": [finding("x" * 3000, file="a\n" + "b" * 900, line=10**12)]}
+    summary, comment = reviewer_run.convert_answer(answer, "Codex", (), "/s")
+    assert summary.text.isprintable()
     assert (comment.first, len(comment.text) < 2100, len(comment.path) < 210, "\n" in comment.path) == (
         0,
         True,
@@ -159,4 +160,35 @@ def test_review_when_cancelled_then_the_reviewer_is_asked_to_end_and_then_killed
     monkeypatch.setattr(reviewer_run, "_EXIT_SECS", 0 if end is signal.SIGKILL else 120)
     with pytest.raises(RefusedError, match="cancelled"):
         ask(f"trap {trap} TERM; : > ../ready; exec sleep 20", lambda: (tmp_path / "ready").exists() and cancel())
-    assert started[0].returncode == -end
+    assert (started[0].returncode, (tmp_path / "scratch.json").stat().st_mode & 0o077) == (-end, 0)
+
+
+def test_rules_when_a_glob_or_link_denies_a_file_then_a_longer_path_does_not_allow_it(agent, tmp_path):
+    name = "some/deeply/nested/key.pem"
+    write(".codex/config.toml", PROFILE + f'":workspace_roots" = {{"**/*.pem" = "deny", "{name}" = "read"}}')
+    assert name in DeniedFiles(agent("codex"))
+    (tmp_path / "link").symlink_to(tmp_path / "tree")
+    write(".claude/settings.json", deny(f"Read(/{tmp_path}/link/a+b)"))
+    assert "a+b" in DeniedFiles(agent("claude"))
+    assert "a" not in DeniedFiles(agent("codex", "--disallowedTools", "Read(a)"))
+
+
+def test_review_when_it_fails_then_its_error_is_inert_and_nothing_is_left(repo, tmp_path, monkeypatch):
+    def fail(task, _agent, patch, _raise_if_cancelled):
+        open(f"{task.scratch}.json", "x").close()
+        assert (sorted(os.listdir(task.scratch)), "key" in patch) == (["snapshot"], False)
+        assert os.stat(task.scratch).st_mode & 0o077 == 0
+        raise RefusedError("\x1b[2J")
+
+    monkeypatch.setattr(reviewer_run, "_ask_reviewer", fail)
+    write(".claude/settings.json", deny("Read(key)"))
+    (repo / "cart.py").rename(repo / "key")
+    (repo / "tax.py").write_text("TAX\n")
+    result = reviewer_run.run_review(reviewer_run.ReviewTask(str(repo), "codex", "", "", f"{tmp_path}/scratch"), int)
+    assert (result.error.startswith("Codex"), result.error.isprintable()) == (True, True)
+    assert (list(tmp_path.glob("scratch*")), os.listdir(os.environ["XDG_STATE_HOME"])) == ([], [])
+
+
+def test_rules_when_an_argument_names_a_settings_file_then_they_count(agent, tmp_path):
+    write(tmp_path / "extra.json", deny("Read(key)"))
+    assert "key" in DeniedFiles(agent("claude", "--settings", f"{tmp_path}/extra.json"))

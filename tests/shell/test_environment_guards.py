@@ -5,6 +5,7 @@ import json
 import os
 import time
 import zlib
+from itertools import permutations
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -234,9 +235,24 @@ def test_planned_task_when_its_keeper_is_gone_then_no_other_variables_pass_for_i
 
 def test_planned_task_when_stored_then_it_has_names_but_no_secret(engine, monkeypatch):
     keeper = SimpleNamespace(pid=CALLER, communicate=int)
-    monkeypatch.setattr(planned_environment.subprocess, "Popen", lambda *_, **__: keeper)
+    monkeypatch.setattr(
+        planned_environment.subprocess, "Popen", lambda *_, start_new_session, **__: start_new_session and keeper
+    )
     environ = {"KEY": "secret", "CLAUDECODE": "1", "LANG": "C", SHELL_VARIABLE: "/bin/zsh", COMMANDS_VARIABLE: ""}
     with planned_environment.keep_environment(
         engine, variables.ShellVariables(environ), [task_file.StoredTask(None)]
     ) as (task,):
         assert (task.environment.names, task.environment.shell, "secret" in repr(task)) == (("KEY",), "/bin/zsh", False)
+
+
+def test_project_when_reached_through_a_link_then_its_variables_and_its_users_home_still_count(resolve, tmp_path):
+    (tmp_path / "home").symlink_to(os.environ["HOME"])
+    assert resolve({"WHO": "user", "HOME": str(tmp_path / "home")})["WHO"] == "user"
+    for loaded, root in permutations((f"{tmp_path}/home", os.environ["HOME"])):
+        environ = {"VIRTUAL_ENV": f"{loaded}/.venv"}
+        assert strip_other_project_variables(environ, root) == environ
+
+
+def test_planned_task_when_rebuilt_then_it_gets_no_variable_of_the_engines_project(restore, engine):
+    engine["GIT_DIR"] = "/other/.git"
+    assert "GIT_DIR" not in restore({}, {}, {})[0]

@@ -34,8 +34,10 @@ def test_command_when_it_needs_the_shell_then_odd_text_arrives_unchanged(environ
     argv, used = commands.prepare_command("""show "$(printenv VALUE)" "$PWD" 'a  $b'""", environ, str(folder))
     output = subprocess.run(argv, env=used, capture_output=True, text=True, check=True, start_new_session=True).stdout
     assert output.splitlines() == [ODD, ODD, str(folder), "a  $b"]
+    with open(f"{environ['HOME']}/.bashrc", "w") as file:
+        file.write("PROMPT_COMMAND='export ENTERED=1'")
     found = variables.read_shell_variables(environ, str(folder), "", "x; exit")
-    assert (found.notes, found.environ["PWD"]) == ((), str(folder))
+    assert (found.notes, found.environ["ENTERED"]) == ((), "1")
 
 
 def test_command_when_it_names_a_program_or_fish_rejects_it_then_sh_runs_it():

@@ -61,11 +61,14 @@ def test_message_folder_when_its_files_are_unreadable_or_damaged_then_each_is_re
     )
     write(home.cursor_path("api"), "nonsense")
     os.mkdir(home.lock_manager_file_path)
+    os.mkdir(home.registry_lock_path)
     home.disk.broken["open"] = "api.jsonl"
     monkeypatch.setattr(home_checks, "find_non_private_paths", lambda _: os.stat("/no/such"))
     report = problems(home_checks.check_comm_home(subject))
     assert [
-        text for text in ("cannot be checked", "lock record at", "inbox of @api", "cursors:") if text not in report
+        text
+        for text in ("cannot be checked", "lock record at", "inbox of @api", "cursors:", "registry lock:")
+        if text not in report
     ] == []
     assert probes.stat_path(home, f"{home.registry_path}/x").error
 
@@ -84,9 +87,13 @@ def test_settings_when_a_file_or_variable_cannot_be_used_then_it_is_reported(sub
 def test_machines_when_their_list_or_one_of_them_fails_then_it_is_reported(subject, monkeypatch):
     write(stored.machines_file_path(os.environ), "{")
     assert "remote-machines.json" in problems(remote_checks.check_machines(subject))
-    monkeypatch.setattr(stored, "list_machines", lambda *_: [stored.RemoteMachine("far", "far")])
-    monkeypatch.setattr(daemon_session, "RemoteDaemonSession", refuse)
-    assert "far: it is broken" in problems(remote_checks.check_machines(subject))
+    monkeypatch.setattr(stored, "list_machines", lambda *_: [stored.RemoteMachine("far", "a; b")])
+    commands = []
+    monkeypatch.setattr(
+        daemon_session, "RemoteDaemonSession", lambda *_, serve_command: refuse(commands.append(serve_command))
+    )
+    assert "far: it is broken (sot-tui machine add 'a; b')" in problems(remote_checks.check_machines(subject))
+    assert commands == [remote_checks.ssh.SERVE_IF_RUNNING]
 
 
 @pytest.mark.parametrize(
@@ -279,3 +286,26 @@ def run_self_test(monkeypatch):
 def test_self_test_when_a_proof_fails_then_it_is_not_reported_as_passed(run_self_test, changes, problem):
     report = run_self_test(**changes)
     assert (problem in report, bool(report)) == (True, bool(problem))
+
+
+def test_plugin_when_it_is_forbidden_or_out_of_date_then_it_is_reported(subject, monkeypatch):
+    target = install_targets.InstallTarget(claude.TABLE, os.environ)
+    write(f"{target.folder}/remote-settings.json", '{"disableSideloadFlags": true}')
+    monkeypatch.setattr(plugin, "explain_why_plugin_is_unsupported", lambda *_: "")
+    monkeypatch.setattr(plugin, "is_plugin_installed", lambda _: True)
+    assert "forbids --plugin-dir" in problems(
+        hook_checks.check_agent_start_options(subject.home, claude.TABLE, os.environ)
+    )
+    assert "out of date" in problems(hook_checks.check_claude_plugin_is_installed(subject.home, target, has_hooks=True))
+
+
+def test_self_test_when_its_daemon_cannot_start_or_does_not_end_then_it_is_reported_or_killed(monkeypatch):
+    def wait(timeout=None):
+        if timeout:
+            raise proofs.subprocess.TimeoutExpired("sotd", timeout)
+
+    killed = []
+    proofs._stop_daemon(SimpleNamespace(terminate=int, wait=wait, kill=lambda: killed.append(True)))
+    monkeypatch.setattr(proofs.services, "find_sotd_executable", lambda: "/no/such/sotd")
+    monkeypatch.setattr(proofs.shutil, "which", lambda _: None)
+    assert ("daemon starts: No such file" in problems(proofs.run_self_test({})), killed) == (True, [True])

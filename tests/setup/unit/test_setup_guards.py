@@ -15,6 +15,7 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.hooks import plugin
 from sot_tui.setup import missing_steps, other_sotd, other_terminals, scripts, services
 from sot_tui.setup.other_terminals import SetupComponent as Part
+from tests.terminals.rows.fake_capsules import BreakableDisk
 
 pytestmark = pytest.mark.guard
 
@@ -151,6 +152,7 @@ def test_waiting_session_when_it_cannot_be_answered_then_only_a_step_that_helps_
         "",
         "",
     ]
+    (account.settings.parent.parent / ".codex").mkdir()
     assert find_step(agent="codex") == ""
     account.apply(account.only(Part.HOOKS))
     assert [find_step(), find_step(door=BY_SIGNAL_FILE)] == [RESTART, ""]
@@ -192,3 +194,18 @@ def test_service_file_when_written_then_it_has_no_password_and_odd_values_stay_v
     Path(f"{unit.path}.d").touch()
     with pytest.raises(UnreadableError):
         services.find_missing_keep_alive_settings(Disk(), unit, unit.text)
+
+
+def test_setup_when_hooks_or_the_service_cannot_be_written_then_it_names_the_file(account, tmp_path):
+    account.settings.write_text('{"hooks": 1}')
+    assert "settings.json is left alone" in account.plan().problems[0]
+    home, unit = (
+        account.home._replace(disk=BreakableDisk()),
+        services.build_service_file({"HOME": str(tmp_path)}, "/sotd", "linux"),
+    )
+    services.install_service_file(home, unit)
+    home.disk.broken = {"replace": "", "unlink": ""}
+    with pytest.raises(UnreadableError, match="could not be written"):
+        services.install_service_file(home, unit._replace(text="new"))
+    with pytest.raises(UnreadableError, match="could not be removed"):
+        services.uninstall_service_file(home, unit)

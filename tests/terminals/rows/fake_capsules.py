@@ -24,7 +24,7 @@ async def inline(function, /, *args, **kwargs):
 
 async def settle():
     """Let the other tasks run until they wait for a timer or an event."""
-    for _ in range(60):
+    for _ in range(150):
         await asyncio.sleep(0)
 
 
@@ -93,6 +93,8 @@ class FakeCapsule:
         self._on_closed = callback
 
     async def fetch_terminal_status(self):
+        if self.error:
+            raise self.error
         return CapsuleStatus(self.pid, self.request.folder, self.request.run, "ready", 1, 80, 24, "", "")
 
     async def request_agent_stop(self, reason):

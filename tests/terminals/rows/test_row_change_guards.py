@@ -14,7 +14,7 @@ from sot_tui.base import paths
 from sot_tui.comm import registry
 from sot_tui.engine import row_commands
 from sot_tui.engine.client import CreateRow, SetPromptQueuePaused, StartRowResult
-from sot_tui.engine.command_types.rows import OpenShell, ResumeRow, StopAgentTerminal
+from sot_tui.engine.command_types.rows import ListFolders, OpenShell, ResumeRow, StopAgentTerminal
 from sot_tui.engine.commands import HANDLERS
 from sot_tui.engine.rows import planned_environment, row_handles
 from sot_tui.engine.rows.capsule_start import CapsuleStartFailure
@@ -71,8 +71,9 @@ async def test_creation_when_it_would_share_a_folder_a_name_or_an_address_then_i
     assert await refuse("docs", folder=str(bench.folder / "shop")) == "no_such_path"
     assert await refuse("docs", arguments=("-x",)) == "bad_arguments"
     assert await refuse("docs", agent="claude", arguments=("\0",)) == "bad_arguments"
-    assert await refuse("docs", agent="claude", account="../.claude-auth/..") == "unknown_account"
     assert await refuse("home") == "state_root_inside_project"
+    (bench.folder / "home/.claude-auth").mkdir()
+    assert await refuse("docs", agent="claude", account="../.claude-auth") == "unknown_account"
     capsule.exit()
     await bench.poll()
     assert await refuse() == "label_in_use"
@@ -81,6 +82,45 @@ async def test_creation_when_it_would_share_a_folder_a_name_or_an_address_then_i
     assert await refuse("docs") == "label_in_use"
     await bench.restart_engine()
     assert ("docs.toml is not used" in bench.log[-1], len(bench.started)) == (True, 1)
+
+
+async def test_creation_when_a_link_leads_to_a_folder_that_is_refused_then_it_is_refused_too(bench):
+    for name, target in (("a", "shop"), ("b", "shop"), ("c", "home"), ("docs/out", "home")):
+        (bench.folder / name).symlink_to(bench.folder / target)
+    capsule = await bench.create("a")
+    assert (await bench.try_create("b")).code == "duplicate_root"
+    assert (await bench.try_create("c")).code == "state_root_inside_project"
+    assert (await bench.try_create("docs", folder=f"{bench.folder}/docs/out")).code == "no_such_path"
+    await bench.rows.stop_agent("a", "enough")
+    await bench.create("b", replaces_ended=True)
+    assert (capsule.is_alive, [row.slug for row in bench.rows.list_rows()]) == (False, ["b"])
+
+
+async def test_row_when_removed_and_created_again_then_it_inherits_no_id_or_folder(bench):
+    first = await bench.create()
+    await bench.rows.stop_and_remove_terminal("shop")
+    assert (await bench.create()).request.folder != first.request.folder
+
+
+async def test_first_task_when_given_then_it_is_sent_once(bench, monkeypatch):
+    async def start(*_):
+        return StartRowResult(good=True, sentence="", row="ws-1")
+
+    async def send(_context, _key, task):
+        sent.append(task)
+
+    sent, context = [], Context(bench)
+    monkeypatch.setattr(row_commands, "start_terminal", start)
+    monkeypatch.setattr(row_commands, "send_first_task", send)
+    for task in (" ", "Go"):
+        await context.handle(CreateRow("", "/shop", task=task))
+    assert (sent, context.forgotten) == (["Go"], ["ws-1"] * 2)
+
+
+async def test_switch_or_shell_when_the_agent_is_gone_then_it_fails(bench):
+    context = Context(bench)
+    assert not (await row_commands.switch_conversation(bench.rows, CreateRow("", "/shop", instead_of="gone"))).good
+    assert not (await context.handle(OpenShell("gone"))).good
 
 
 async def test_ended_row_when_replaced_then_its_side_shell_stays_and_its_id_is_not_reused(bench):
@@ -173,6 +213,10 @@ async def test_address_when_its_file_or_entry_is_not_ours_then_it_is_not_used(be
     await bench.create()
     Path(bench.home.path, f"self/box__{bench.row.id}.txt").write_text("../../x\n")
     assert await bench.rows.addresses.read_running_agent_addresses() == ()
+    Path(bench.home.path, f"self/box__{bench.row.id}.txt").write_text("own\n")
+    assert await bench.rows.addresses.read_running_agent_addresses() == ("own",)
+    await bench.restart_engine()
+    assert bench.rows.addresses.find_row_id_by_handle("own") == bench.row.id
     await bench.rows.assign_mail_address(bench.row.id, "mine")
     for host, expected in (("far", {}), ("box", {"mine": "ws-1"})):
         entry = {"mine": {"host": host, "workspace_id": "ws-1"}}
@@ -297,6 +341,8 @@ async def test_side_shell_when_opened_twice_then_there_is_one_and_it_stays_in_th
     await bench.create()
     first, second = [(await Context(bench).handle(OpenShell(bench.row.id))).row for _ in range(2)]
     assert (first == second != bench.row.id, bench.rows.find_terminal(first).cwd) == (True, bench.row.root)
+    await bench.rows.stop_agent(first, "enough")
+    assert (await Context(bench).handle(OpenShell(bench.row.id))).row != first
 
 
 def write_conversation(bench, name=ID):
@@ -346,3 +392,29 @@ async def test_worktree_when_it_cannot_be_created_then_no_agent_starts_in_the_pr
     for root in (str(bench.folder / "shop"), "shop"):
         result = await Context(bench).handle(CreateRow("", root, worktree="tax"))
         assert (type(result), result.code) == (StartRowResult, "no_such_path" if root == "shop" else "no_worktree")
+
+
+async def test_side_shell_when_opened_beside_an_ended_agent_then_that_agent_stays_listed(bench):
+    (await bench.create()).exit()
+    await bench.poll()
+    await bench.create(beside=bench.row.id)
+    assert bench.row.phase is Phase.ENDED
+
+
+async def test_worktree_when_a_step_of_it_failed_then_the_user_is_warned(bench, monkeypatch):
+    async def start(*_):
+        return StartRowResult(good=True, sentence="", row="ws-1")
+
+    logged, worktree = [], SimpleNamespace(path="/tax", base="main", errors=["no .env"])
+    monkeypatch.setattr(row_commands, "start_terminal", start)
+    monkeypatch.setattr(row_commands.new_row, "create_worktree", lambda *_: worktree)
+    monkeypatch.setattr(row_commands, "log_warnings", lambda _, warnings: logged.extend(warnings))
+    result = await Context(bench).handle(CreateRow("", "/shop", worktree="tax"))
+    assert (result.warnings, logged) == (("no .env",), ["/tax: no .env"])
+
+
+@pytest.mark.shorten(row_commands.new_row, LIST_SECS=0)
+async def test_folders_when_their_disk_hangs_then_the_form_is_told(bench):
+    context = Context(bench)
+    context.origin, context.in_thread = SimpleNamespace(machine=""), lambda _: asyncio.Event().wait()
+    assert "could not be listed" in (await context.handle(ListFolders("/"))).fault

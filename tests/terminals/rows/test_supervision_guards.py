@@ -6,12 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.agents import claude
 from sot_tui.base.errors import SotError
 from sot_tui.engine.open_terminal import open_terminal_viewer
-from sot_tui.engine.rows import capsule_manager, orphans
-from sot_tui.engine.rows.capsule_client import CapsuleVersionMismatch
+from sot_tui.engine.rows import capsule_manager, last_screen, orphans
+from sot_tui.engine.rows.capsule_client import CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.rows.capsule_start import CapsuleStartFailure
 from sot_tui.engine.rows.row import TerminalPhase as Phase
+from sot_tui.wake.terminal import TerminalEmulator
 from tests.terminals.rows.fake_capsules import bench, inline, monitored, settle
 
 __all__ = ["bench", "monitored"]
@@ -63,6 +65,17 @@ async def test_engine_start_when_no_crash_is_proven_then_nothing_is_started(benc
     assert bool(bench.row.activation_error) == (phase is Phase.UNREACHABLE)
 
 
+async def test_exit_when_the_user_did_not_trust_the_folder_then_it_is_no_crash(bench):
+    screen = TerminalEmulator(80, 2)
+    screen.feed(claude.TABLE.untrusted_exit_text.encode(), 0)
+    capsule = await bench.create(agent="claude")
+    for saved, crashed in (("{", True), (last_screen.serialize_screen(screen.snapshot(0)), False)):
+        (capsule.run_folder / last_screen.FILE).write_text(saved)
+        capsule.exit(exit=1)
+        await bench.restart_engine()
+        assert bench.row.crashed == crashed
+
+
 async def test_engine_start_when_the_terminal_was_killed_then_its_conversation_is_resumed(bench):
     (await bench.create()).kill()
     await bench.restart_engine()
@@ -82,7 +95,7 @@ async def test_terminal_when_it_is_silent_but_holds_its_lock_then_it_is_not_repl
     capsule = await bench.create()
     assert (await bench.poll(3), bench.row.phase) == (None, Phase.READY)
     await bench.rows.capsules.restart_capsule(bench.managed())
-    capsule.hang()
+    capsule.error = CapsuleUnreachable("silent")
     assert (await bench.poll(), bench.row.phase) == (None, Phase.READY)
     assert (await bench.poll(), bench.row.phase, len(bench.started)) == (None, Phase.UNREACHABLE, 1)
 
@@ -110,6 +123,7 @@ async def test_crashes_when_too_frequent_then_restarts_stop_once_the_agent_is_go
     with monkeypatch.context() as patch:
         patch.setattr(orphans, "stop_orphaned_agent", lambda *_: "it does not end")
         assert (await bench.poll(2), bench.row.phase) == (None, Phase.UNREACHABLE)
+        assert bench.row.activation_error == "it does not end"
     assert (await bench.poll(), bench.row.phase, bench.row.crashed) == (None, Phase.TERMINAL, True)
     bench.clock.advance(capsule_manager.CRASH_WINDOW_SECS + 1)
     assert (await bench.poll(), bench.row.phase) == (None, Phase.TERMINAL)

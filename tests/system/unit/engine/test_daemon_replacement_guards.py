@@ -158,6 +158,7 @@ def test_start_when_asked_over_ssh_then_the_daemon_is_detached_from_that_session
 
 def test_upgrade_when_done_then_it_keeps_the_variables_and_waits_for_open_questions(machine):
     machine.change({"variables": {"TOPIC": "old", "PYTHONPATH": "/old"}, "requests": iter([2, 0, 1, 2])})
+    machine.change({"home": f"{machine.home.path}/."})
     assert "Upgraded" in machine.run(UPGRADE, TOPIC="caller")
     environ = machine.options["env"]
     assert (environ["TOPIC"], environ.get("PYTHONPATH") == "/old", list(machine.requests)) == ("old", False, [])

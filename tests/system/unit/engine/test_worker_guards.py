@@ -23,8 +23,9 @@ pytestmark = pytest.mark.guard
 @pytest.fixture
 def pair():
     ours, theirs = socket.socketpair()
-    with ours, theirs:
+    with ours:
         yield ours, theirs
+    os.close(theirs.detach())  # `close` would wait for the worker's reader, which lives until its process ends
 
 
 def test_worker_when_the_engine_refuses_or_is_gone_then_it_is_cancelled(pair):

@@ -35,7 +35,7 @@ class Peer:
         return self.socket
 
     def close(self):
-        pass
+        self.is_closed = True
 
     async def wait_closed(self):
         pass
@@ -74,6 +74,13 @@ async def test_request_when_its_reply_is_unusable_then_the_connection_is_given_u
     assert len(requests) == 1
 
 
+async def test_scrollback_when_sent_in_parts_then_all_are_read_and_checked(connect):
+    first = {"id": 1, "more": True, "cols": 1, "first": 0, "total": 1, "looks": [], "rows": {}}
+    client, _ = connect(f'{json.dumps(first)}\n{{"id": 1}}\n{{"id": 1}}\n'.encode())
+    with pytest.raises(CapsuleUnreachable, match="history that cannot be read"):
+        await client.read_scrollback(0, 1)
+
+
 async def test_input_when_too_large_then_none_of_it_is_sent(connect):
     client, requests = connect()
     assert "nothing was typed" in await client.send_raw_input(bytes(1 << 17))
@@ -101,12 +108,15 @@ async def test_connection_when_the_peer_has_another_version_or_user_then_it_is_r
     async def open_connection(*_, **__):
         return peer.reader, peer
 
+    with pytest.raises(CapsuleUnreachable):
+        await CapsuleClient.open("/no/such/socket", 60)
     monkeypatch.setattr(asyncio, "open_unix_connection", open_connection)
     peer = Peer({"error": "lane 2", "lane": 2})
     peer.socket, other_end = socket.socketpair()
     with peer.socket, other_end:
         with pytest.raises(CapsuleVersionMismatch):
             await CapsuleClient.open("path", 60)
+        assert peer.is_closed
         other_user = os.geteuid() + 1
         with monkeypatch.context() as patch, pytest.raises(CapsuleUnreachable):  # noqa: PT012
             patch.setattr(peers.os, "geteuid", lambda: other_user)

@@ -100,6 +100,7 @@ def test_agent_when_started_then_it_is_recorded_first_and_old_runs_are_pruned(st
     assert (start.run().code, start.recorded_first, start.record.agent) == (0, True, NO_PID)
     assert run_folder.read_current_run_id(Disk(), str(tmp_path)) == RUN
     assert (len(os.listdir(tmp_path / "voyages")), start.socket.exists()) == (run_folder.RUNS_KEPT, False)
+    assert os.getcwd() == "/"
 
 
 @pytest.mark.parametrize("cause", ["socket", "program", "pointer"])
@@ -135,14 +136,35 @@ def test_start_when_the_row_is_locked_or_the_program_missing_then_nothing_is_for
         assert capsule.start_capsule(start.args._replace(argv=("/bin/sh",))).code == capsule.EXIT_ROW_LOCKED
 
 
-def test_terminal_process_when_detached_then_no_signal_of_the_users_terminal_ends_it(monkeypatch):
-    calls = []
+def test_terminal_process_when_forked_then_it_leaves_the_users_terminal_and_scope(start, monkeypatch):
+    def open_file(*args):
+        start.stack.callback(os.close, descriptor := Disk().open(*args))
+        return descriptor
+
+    calls, start.disk.open = [], open_file
+    monkeypatch.setattr(capsule, "Disk", lambda: start.disk)
+    monkeypatch.setattr(capsule, "_run_agent", lambda *args: os.close(args[-1]))
+    monkeypatch.setattr(capsule.systemd_scope, "enter_systemd_scope", lambda *_: calls.append("scope"))
     with monkeypatch.context() as patch:
+        patch.setattr(os, "fork", int)
+        patch.setattr(os, "_exit", int)
         patch.setattr(os, "setsid", lambda: calls.append("session"))
-        patch.setattr(os, "dup2", lambda *_: None)
+        patch.setattr(os, "dup2", lambda _, target: calls.append(target))
         patch.setattr(signal, "signal", lambda *args: calls.append(args))
-        capsule._detach_process()
-    assert {"session", (signal.SIGHUP, signal.SIG_IGN), (signal.SIGINT, signal.SIG_IGN)} <= set(calls)
+        capsule.start_capsule(start.args._replace(argv=("/bin/sh",)))
+    assert {"session", "scope", 0, 1, 2, (signal.SIGHUP, signal.SIG_IGN), (signal.SIGINT, signal.SIG_IGN)} <= set(calls)
+
+
+def test_start_when_a_folder_is_unusable_or_the_child_dies_then_it_is_refused(start, tmp_path, monkeypatch):
+    start.disk.broken["replace"] = "run.json"
+    assert ("cannot be recorded" in start.run().line, start.recorded_first) == (True, None)
+    with open(os.devnull, "rb") as silence:
+        assert capsule._read_start_report_from_child(silence.fileno()).code == capsule.EXIT_REFUSED
+    assert "cannot be used" in capsule.start_capsule(start.args._replace(row="/dev/null/row", argv=("/bin/sh",))).line
+    (gone := tmp_path / "gone").mkdir()
+    monkeypatch.chdir(gone)
+    gone.rmdir()
+    assert "folder is gone" in capsule.start_capsule(start.args).line
 
 
 @pytest.fixture
@@ -224,3 +246,28 @@ def test_agent_when_its_parent_ignores_or_blocks_signals_then_it_does_not():
 
     result = subprocess.run(["/bin/sh", "-c", ""], stdin=subprocess.DEVNULL, preexec_fn=prepare, check=False)
     assert result.returncode == -signal.SIGUSR1
+
+
+def test_agent_when_its_terminal_or_status_is_lost_then_it_counts_as_gone(agent, monkeypatch):
+    def find_no_child(*_):
+        raise ChildProcessError
+
+    monkeypatch.setattr(os, "waitpid", find_no_child)
+    agent.fd = -1
+    assert (agent.queue_input(b"x"), agent.pending_input, agent.read_available_output()) == (True, b"", None)
+    assert agent.reap_children() == (None, None)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has subreapers")
+def test_terminal_process_when_started_then_it_adopts_the_agents_orphans(monkeypatch):
+    calls = []
+    monkeypatch.setattr(
+        "ctypes.CDLL", lambda _: SimpleNamespace(prctl=lambda *args: calls.append((args[0], args[1].value)))
+    )
+    agent_process._become_subreaper()
+    assert calls == [(36, 1)]
+
+
+def test_stop_when_the_agent_ignores_it_then_it_is_terminated_and_finally_killed(agent):
+    assert agent.send_due_stop_signals(10) is None
+    assert agent.signals[::2] == [signal.SIGHUP, signal.SIGTERM, signal.SIGKILL]

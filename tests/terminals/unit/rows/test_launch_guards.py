@@ -1,13 +1,24 @@
 """An agent starts with the user's own arguments, mode and account, or is refused with the reason."""
 
 import os
+import re
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.agents import arguments, catalog, claude, conversations, custom_agents, permission_modes, program_help
+from sot_tui.agents import (
+    arguments,
+    catalog,
+    claude,
+    codex,
+    conversations,
+    custom_agents,
+    permission_modes,
+    program_help,
+    start_options,
+)
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
@@ -48,6 +59,7 @@ def write_agent_file(environ, name, text):
     [
         ("shell", "", "is taken"),
         ("my agent", "", "rename the file"),
+        ("claude", 'woken = "yes"', "woken"),
         ("mine", "program = 1", "must be a string"),
         ("mine", 'start = ["\\u0000"]', "must be a list of strings"),
         ("mine", "environment = {A = 1}", "must be a table of strings"),
@@ -101,6 +113,8 @@ def test_function_when_it_sets_the_account_itself_then_the_chosen_one_wins_or_th
 def test_mode_when_unknown_or_allowed_by_the_user_then_it_is_refused_or_restored():
     with pytest.raises(RefusedError, match="no permission mode"):
         permission_modes.apply_start_mode(claude.TABLE, (), "anything")
+    chosen = permission_modes.apply_start_mode(claude.TABLE, ("--dangerously-skip-permissions",), "plan")
+    assert chosen == ("--permission-mode", "plan")
     argv = permission_modes.build_resume_arguments(claude.TABLE, (claude.TABLE.allow_unchecked,), "bypassPermissions")
     assert argv[-1] == "bypassPermissions"
 
@@ -121,6 +135,7 @@ def test_launch_when_prepared_then_its_conversation_and_arguments_are_stored_but
     )
     prepare(row_of("claude"), resumes=True)
     assert done == ["/src/api", "work"]
+    assert os.listdir(start_options.skills_folder(environ))
     write(Path(environ["HOME"], TRANSCRIPTS["claude"]), "{}")
     permission_modes.store_permission_mode(Disk(), folder, claude.TABLE, "auto")
     past = conversations.PastConversation(ID, f"{environ['HOME']}/.claude", fork=True)
@@ -159,6 +174,10 @@ def test_new_row_when_another_has_its_address_or_id_then_it_gets_its_own(home, e
     ended = replace(first, phase=TerminalPhase.ENDED, beside="ws-1")
     assert start_checks.find_ended_terminal_of_project([ended], first.root) is None
     assert validate(runtime="tmux").code == "bad_runtime"
+    request = CreateRow("", first.root)
+    assert new_row.build_terminal_spec(new_row.plan_new_terminal(home, environ, request), request).replaces_ended
+    Path(environ["HOME"], ".local").symlink_to(first.root)
+    assert validate().code == "state_root_inside_project"
 
 
 def test_side_shell_when_its_agent_is_gone_then_only_one_beside_a_row_is_unneeded():
@@ -180,6 +199,7 @@ def test_plan_when_the_folder_label_or_address_is_unusable_then_it_is_refused(ho
         "task_named_label",
         "handle_in_use",
     ]
+    assert new_row.list_branches(environ, f"{tmp_path}/shop").fault
     assert "does not exist" in new_row.list_branches(environ, "shop").fault
     Path(home.registry_path).write_text("{")
     assert refuse() == "registry_unread"
@@ -199,7 +219,7 @@ def test_suggestions_when_a_folder_is_busy_remote_or_unprintable_then_it_is_not_
         return new_row.suggest_project_and_unused_worktrees(home, environ, fleet, result, f"{tmp_path}/shop")
 
     free, busy, odd, _ = agents = [agent("free"), agent("busy"), agent("odd\x1b"), agent("far", "far")]
-    fleet = SimpleNamespace(host="box", rows={"1": SimpleNamespace(root=busy.root, beside="", phase="ready")})
+    fleet = SimpleNamespace(host="box", rows={"1": SimpleNamespace(root=f"{busy.root}/.", beside="", phase="ready")})
     monkeypatch.setattr(new_row, "get_roster", lambda _: agents)
     monkeypatch.setattr(new_row.worktrees, "list_created_worktrees", lambda _: [free.root, busy.root, odd.root])
     monkeypatch.setattr(new_row, "LIST_SECS", 600)
@@ -228,3 +248,28 @@ def test_scope_when_there_is_a_user_manager_then_the_login_is_kept_and_no_stale_
         )
         (tmp_path / "bus").touch()
     assert steps == ["keep", ["XDG_RUNTIME_DIR"]]
+
+
+def test_refusal_when_it_quotes_an_argument_then_it_is_inert():
+    assert "\x1b" not in arguments.find_agent_start_argument_error(claude.TABLE, ["\x1b[2J"], from_user=False)
+
+
+def test_default_account_when_the_shell_names_another_then_it_stays_the_usual_folder():
+    assert claude.TABLE.default_folder({"HOME": "/h", "CLAUDE_CONFIG_DIR": "/work"}) == "/h/.claude"
+
+
+def test_trust_when_our_worktree_is_reached_through_a_link_then_its_real_path_is_trusted(
+    environ, tmp_path, monkeypatch
+):
+    (tmp_path / "link").symlink_to(tree := str(tmp_path / "tree"))
+    monkeypatch.setattr(launch.paths, "split_worktree_path", lambda _: ("tree", "/shop"))
+    monkeypatch.setattr(launch.worktrees, "list_created_worktrees", lambda _: [tree])
+    monkeypatch.setattr(launch, "get_adapter", lambda _: SimpleNamespace(pass_on_trust=lambda *args: args[-1]))
+    assert tree in plan(environ, replace(row_of("claude"), root=str(tmp_path / "link"))).argv
+
+
+@pytest.mark.parametrize("table", [claude.TABLE, codex.TABLE])
+def test_agent_when_started_here_then_we_add_no_mode_and_offer_none_without_checks(environ, table):
+    argv = plan(environ, row_of(table.key)).agent_argv[1:]
+    assert not arguments.has_option_or_subcommand(table, argv, table.options.modes)
+    assert not re.search("bypass|danger|yolo", repr(table.start_modes))

@@ -86,7 +86,7 @@ def screens_are_dialogs(monkeypatch):
         ([OTHER], {}, "0", "", "too late"),
         ([OTHER, ASKED, OTHER], {}, "1", "", "too late"),
         ([CUT, CUT, CUT, CUT], {}, "1", "", "does not show all"),
-        ([CUT, CUT, CUT, CUT], {}, "0", "escape", "Answered “Esc”"),
+        ([CUT, CUT, CUT, CUT], {"tall": ASKED}, "0", "escape", "Answered “Esc”"),
         ([CUT, CUT, CUT, CUT], {"tall": ASKED}, "1", "1", "Answered “Yes”"),
         ([MENU], {"after_key": [MENU._replace(focused=1)]}, "2", "down enter", "Answered “No”"),
         ([MENU], {"after_key": [MENU]}, "2", "down", "did not follow"),
@@ -154,3 +154,18 @@ async def test_text_when_the_agent_is_not_ready_then_nothing_is_typed():
     terminal = Terminal()
     terminal.state = {b"hi": lose_connection}
     assert await screens.type_if_screen_unchanged("shop", b"hi", None) is None
+
+
+async def test_screen_when_the_connection_is_lost_then_it_is_an_error():
+    terminal = Terminal()
+    terminal.fetch_screen_snapshot = lose_connection
+    controller, screens = (
+        dialogs.TerminalDialogController(terminal.clock),
+        RowScreens(lambda _: terminal, terminal.clock),
+    )
+    assert ((await controller.read_dialog(terminal, "shop")).fault, (await screens.read_screen("shop")).sentence) == (
+        "gone",
+        "gone",
+    )
+    terminal.client = None
+    assert (await screens.read_screen("shop")).code == "capsule_not_ready"
