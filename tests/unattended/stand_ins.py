@@ -1,0 +1,238 @@
+"""One task's agent as a fleet, and an engine whose terminals, prompts and workers only record what is asked of them."""
+
+import asyncio
+import os
+import subprocess
+from contextlib import suppress
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.agents.report import DONE, ERROR, REPORT, StatusReport
+from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.sessions.usage import SessionUsage
+from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import CommandOutcome, SendPromptResult
+from sot_tui.engine.commands import HANDLERS, CommandContext
+from sot_tui.engine.core import EngineCore
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.rows import planned_environment
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet.planned import task_file
+from sot_tui.fleet.planned.conditions import IN_TURN, StartCondition
+from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.queue_file import StoredPromptQueue
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
+from sot_tui.work.merge import records
+from tests.support.fake_system import EPOCH as NOW, JumpingClock
+
+ROW, AGENT, FOLDER, REPOSITORY = "tax", "row:tax", "/src/worktrees/shop-wt-tax", "/src/shop/.git"
+STARTED, FINISHED = NOW - 900, NOW - 300
+PASS = WorkCheck(CheckState.PASSED, "", FINISHED, FINISHED, "wt/tax", "main", "c1", REPOSITORY, finished_at=FINISHED)
+UNCHECKED, CHECKING, FAILS = ({"state": CheckState[name]} for name in ("AFTER_TURN", "CHECKING", "FAILED"))
+NO_TURN = {"turn_started": 0.0, "finished": 0.0, "answer": ""}
+EXITED = {"phase": "ended_no_respawn", "ended": "it exited with 1"}
+
+
+def make_fleet(state=DONE, *, report=(), row=(), session=(), check=(), queue=None, **fields):
+    """Return a fleet with one agent, whose turn has passed its check. The parts take changes, or None to be absent."""
+    status = StatusReport(state, "", REPORT, FINISHED)._replace(**dict(report))
+    terminal = RowSnapshot(ROW, ROW, ROW, FOLDER, "claude", "ready", report=status, is_agent=True, started=STARTED)
+    terminal = terminal._replace(**{"task": "tax"} | dict(row))
+    talk = Session("claude", "s1", terminal.root, row=ROW, transcript="/logs/s1", title="Round tax", answer="Done.")
+    talk = talk._replace(turn_started=STARTED, finished=FINISHED)
+    return Fleet(
+        host="box",
+        rows={ROW: terminal},
+        sessions={} if session is None else {AGENT: talk._replace(**dict(session))},
+        checks={} if check is None else {AGENT: PASS._replace(**dict(check))},
+        queues={AGENT: queue} if queue else {},
+    )._replace(**fields)
+
+
+def make_agent(**changes):
+    return get_roster(make_fleet(**changes)).find(AGENT)
+
+
+def at_limit(until):
+    """Return the changes for an agent that a usage limit has stopped."""
+    session = {"usage": SessionUsage(refused_until=until)}
+    return {"state": ERROR, "report": {"says": "You've hit your usage limit"}, "session": session}
+
+
+def make_queue(text="Now the refunds", *, sending=False, **state):
+    return PromptQueue((QueuedPrompt("p1", text, sending=sending),), **state)
+
+
+def make_task(name="tax", **fields):
+    folder = FOLDER.replace("tax", name)
+    task = PlannedTask(f"task:{name}", name, "/src/shop", "/src/shop", folder, name, "claude", StartCondition(IN_TURN))
+    return task._replace(**fields)
+
+
+def git(folder, *args):
+    command = ["git", "-c", "user.name=T", "-c", "user.email=t@example.com", "-c", "maintenance.auto=false", *args]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def commit(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    git(folder, "add", "-A")
+    git(folder, "commit", "-qm", "Work")
+
+
+def make_repository(folder, files=None):
+    folder.mkdir()
+    git(folder, "init", "-qb", "main", "--template=")
+    commit(folder, files or {"cart.py": "vat = 19\n"})
+    return folder
+
+
+def record_merge(home, common, **fields):
+    """Make this the repository's latest merge."""
+    merge = records.MergeRecord("1", "", "the user", "merge", "wt/tax", "", "", "main", "", "")._replace(**fields)
+    os.makedirs(records.locking.get_merge_state_folder(str(common)), exist_ok=True)
+    records.add_merge_records(home, str(common), [merge])
+
+
+async def settle():
+    """Let every task run until it waits. The engine below uses no thread, so this takes no time into account."""
+    for _ in range(25):
+        await asyncio.sleep(0)
+
+
+class Terminals:
+    def __init__(self):
+        self.checked, self.calls, self.listed = asyncio.Event(), [], []
+        self.screens = self.restarts = self
+        self.screen, self.on_read = None, lambda: None
+        self.checked.set()
+
+    def require_rows(self):
+        return self
+
+    async def wait_for_rows(self):
+        return self
+
+    def list_rows(self):
+        return self.listed
+
+    def find_terminal(self, _row):
+        return SimpleNamespace(started_at=STARTED)
+
+    def get_start_environment(self, _row):
+        return {"FROM": "the agent's start"}
+
+    async def read_screen(self, _row):
+        self.on_read()
+        return self.screen
+
+    async def rest_agent(self, _row, _session, is_still_due):
+        self.calls += ["rest"] * is_still_due()
+
+    async def restart_agent(self, _row):
+        self.calls.append("restart")
+
+    async def stop_agent(self, _row, _reason, *, keeps_shells):
+        self.calls.append("end the agent" if keeps_shells else "end the agent and its shells")
+
+    def mark_stopped(self, _row, reason):
+        self.calls.append(reason)
+
+    def forget_interrupted_turn(self, _row):
+        self.calls.append("lift the stop")
+
+
+class Prompts:
+    def __init__(self):
+        self.sent, self.removed, self.queue = [], [], StoredPromptQueue()
+        self.is_continue_removed, self.refusal, self.on_send = False, "", lambda: None
+
+    async def wait_until_running(self):
+        return self
+
+    def has_user_removed_continue(self, _agent):
+        return self.is_continue_removed
+
+    async def update_queue(self, _agent, change):
+        self.queue = change(self.queue)
+
+    async def edit_prompt(self, prompt_id, **_):
+        self.removed.append(prompt_id)
+
+    async def send_prompt(self, _agent, text, _prompt_id, **_):
+        self.on_send()
+        self.sent += [text] * (not self.refusal)
+        return SendPromptResult(not self.refusal, refusal=self.refusal)
+
+    send_prompt_next = send_prompt
+
+
+class _LastRound(Exception):
+    pass
+
+
+class Engine:
+    """A real core and real stores. Commands that one handler sends to another are recorded in `commands`."""
+
+    def __init__(self, home):
+        self.clock = JumpingClock(NOW)
+        self.core = EngineCore(CommHome(str(home), clock=self.clock), os.environ, Fleet(host="box"))
+        self.core.pool.run = self._run_at_once
+        self.core.run_in_thread = lambda _thread, *call: self._run_at_once(*call)
+        self.terminals, self.prompts = self.use(TerminalServices, Terminals()), self.use(PromptDispatcher, Prompts())
+        self.commands, self.outcome, self.lacks = [], CommandOutcome(good=True), ""
+
+    @staticmethod
+    async def _run_at_once(function, *args):
+        return function(*args)
+
+    def use(self, component, stand_in):
+        self.core._components[component] = stand_in
+        return stand_in
+
+    def show(self, **changes):
+        self.core.fleet = make_fleet(**changes)._replace(planned=self.core.fleet.planned)
+
+    async def plan(self, *tasks, **options):
+        async with self.core.get(TaskStore):
+            await self.core.get(TaskStore).save(*tasks, **options)
+
+    @property
+    def on_disk(self):
+        return task_file.read_task_file(self.core.home, os.environ)
+
+    async def handle(self, command):
+        """Run a command's handler, which raises its refusal."""
+        return await HANDLERS[type(command)].run(CommandContext(self.core), command)
+
+    async def run_rounds(self, service, count, secs=0):
+        """Run a service until it has reported its health `count` times. After each report, `secs` pass."""
+        rounds = []
+
+        def end_round():
+            rounds.append(self.clock.advance(secs))
+            if len(rounds) == count:
+                raise _LastRound
+
+        with suppress(_LastRound):
+            await service.run(end_round)
+
+
+@pytest.fixture
+async def engine(comm_home, tmp_path, monkeypatch):
+    async def record(_context, command):
+        made.commands.append(command)
+        return made.outcome
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setattr(CommandContext, "run_command", record)
+    monkeypatch.setattr(planned_environment, "restore_environment", lambda *_: ({}, made.lacks))
+    made = Engine(comm_home)
+    yield made
+    await made.core.close()
