@@ -206,6 +206,26 @@ def test_recovery_when_another_process_was_first_then_that_is_said(scene, monkey
     assert "the registry lock is free" in reader.clear_lock_of_dead_holder(record).sentence
 
 
+@in_fake_time
+async def test_heartbeat_when_a_dead_lock_guards_a_damaged_registry_then_it_waits(scene):
+    scene.write(scene.home.registry_path, "{")
+    core, lock = load_registry(scene), lock_registry(scene)
+    async with stamp_agents(open_dashboard(core), "h"):
+        await asyncio.sleep(1)
+    assert lock.exists()
+
+
+@in_fake_time
+async def test_heartbeat_when_a_terminal_has_stopped_then_its_last_session_keeps_no_address_alive(scene):
+    scene.write_registry(h={"workspace_id": "r"})
+    core = load_registry(
+        scene, make_row(phase="stopped"), sessions={"row:r": Session("codex", "s", row="r", door="server")}
+    )
+    async with stamp_agents(open_dashboard(core)):
+        await asyncio.sleep(1)
+    assert scene.read_registry()["h"]["last_seen"] == stamp(-30)
+
+
 def test_recovery_when_the_lock_cannot_be_removed_then_it_is_not_called_cleared(scene, monkeypatch):
     lock = lock_registry(scene)
 
@@ -286,6 +306,12 @@ def test_dialog_when_not_proved_to_have_changed_then_nothing_is_recorded(fleet, 
     assert [update.verb.value for update in dialog_facts.find_unrecorded_dialog_changes(fleet, set()).values()] == verbs
 
 
+def test_dialog_when_it_was_seen_open_then_any_later_report_closes_it():
+    waited = set()
+    assert not dialog_facts.find_unrecorded_dialog_changes(with_session("blocked"), waited)
+    assert dialog_facts.find_unrecorded_dialog_changes(with_session("working", -500), waited)
+
+
 @pytest.mark.parametrize("obstacle", ["", "too brief", "paused", "a hook wrote", "damaged"])
 @in_fake_time
 async def test_dialog_when_it_is_recorded_then_it_has_lasted_and_overwrites_nothing(scene, obstacle):
@@ -301,6 +327,6 @@ async def test_dialog_when_it_is_recorded_then_it_has_lasted_and_overwrites_noth
             scene.write_registry(h=entry | {"note": "newer"})
         elif obstacle == "damaged":
             scene.write(scene.home.registry_path, "{")
-        await asyncio.sleep(dialog_facts.DEBOUNCE_SECS)
+        await asyncio.sleep(dialog_facts.DEBOUNCE_SECS * (4 if obstacle == "damaged" else 1))
     assert ('"dialog"' in Path(scene.home.registry_path).read_text()) == (not obstacle)
-    assert ("was not stamped" in read_log(core)) == (obstacle == "damaged")
+    assert read_log(core).count("was not stamped") == (obstacle == "damaged")

@@ -256,8 +256,10 @@ async def test_result_when_the_user_did_not_watch_it_come_then_it_stays_unseen(s
     scene.write_registry(h={"done": True, "state": "done"})
     session = IDLE._replace(agent="claude", unseen=True, finished=NOW, tmux_socket=f"{scene.folder}/tmux", pane="%1")
     scanner.sessions = [session._replace(**fields)]
-    async with running(watch(scene.make_core(make_fleet(make_entry(), **fleet))).run):
+    core = scene.make_core(make_fleet(make_entry(), **fleet))
+    async with running(watch(core).run):
         await asyncio.sleep(0.05)
+    assert core.fleet.sessions["h"].unseen != is_seen
     assert seen_turns.read_seen_turns(scene.home, scene.environ).has_unseen_turn(scanner.sessions[0]) != is_seen
     assert bool(scene.read_registry()["h"].get("done")) != is_seen
 

@@ -1,13 +1,22 @@
 """A prompt that waits is sent when its condition is met and no earlier, and a first task is never lost."""
 
 import asyncio
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
 
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.client import CommandOutcome, DeleteDraft, SaveDraft, SendMessage, SendPrompt, SendPromptResult
+from sot_tui.engine.client import (
+    CommandOutcome,
+    DeleteDraft,
+    ReschedulePrompt,
+    SaveDraft,
+    SendMessage,
+    SendPrompt,
+    SendPromptResult,
+)
 from sot_tui.engine.commands import HANDLERS, CommandContext, CommandHandler
 from sot_tui.engine.conditions import prompt_intake, waiting_prompts
 from sot_tui.engine.conditions.judge import SETTLE_SECS, ConditionJudge
@@ -109,6 +118,14 @@ async def test_reset_when_the_agent_has_named_its_time_then_that_is_waited_for(s
     core = scene.make_core(make_fleet(make_row("error", says=f"{LIMIT} · resets 11:59pm (UTC)")))
     condition = await ConditionJudge(core).resolve(StartCondition(RESET), "/work/r")
     assert condition.at == find(core).status(NOW).until > NOW
+
+
+@pytest.mark.usefixtures("git")
+@in_fake_time
+async def test_condition_when_it_brings_no_usable_time_then_none_from_before_or_infinity_is_stored(scene):
+    judge = ConditionJudge(scene.make_core(make_fleet(make_row("error", says=LIMIT))))
+    assert (await judge.resolve(StartCondition(MERGED, name="r"))).at == NOW
+    assert (await judge.resolve(StartCondition(RESET), "/work/r")).at == 0
 
 
 # -- judging it -------------------------------------------------------------------------------------------------------
@@ -307,3 +324,27 @@ async def test_first_task_when_mailed_then_it_goes_once_and_stays_a_draft_until_
     await asyncio.sleep(prompt_intake.SESSION_SECS + 1)
     assert (intake.mailed, list(intake.drafts.values())) == (mailed, drafts)
     assert ("kept as a draft" in read_log(intake.core)) == bool(drafts)
+
+
+@in_fake_time
+async def test_first_task_when_the_engine_stops_before_it_is_mailed_then_it_stays_a_draft(scene, monkeypatch):
+    intake = Intake(scene, monkeypatch, make_fleet(make_row(agent="custom"), make_entry(workspace_id="r")))
+    await intake.send(first_task=True)
+    await asyncio.sleep(prompt_intake.SESSION_SECS - 1)  # the agent may still turn out to take prompts
+    intake.core.get(prompt_intake.FirstTaskSender).close()
+    await asyncio.sleep(5)
+    assert (intake.mailed, list(intake.drafts.values())) == ([], ["the task"])
+
+
+@in_fake_time
+async def test_prompt_when_rescheduled_then_its_queue_gets_the_new_condition(scene):
+    conditions, when = {}, StartCondition(AT, NOW + 60)
+
+    async def reschedule_prompt(prompt, condition):
+        conditions[prompt] = condition
+
+    queues = SimpleNamespace(find_recipient=lambda _: find(core), reschedule_prompt=reschedule_prompt)
+    dispatcher = SimpleNamespace(open_queues_for_editing=lambda: nullcontext(queues))
+    core = scene.make_core(make_fleet(make_row()), {PromptDispatcher: dispatcher})
+    await CommandContext(core).run_command(ReschedulePrompt("p", when))
+    assert conditions == {"p": when}

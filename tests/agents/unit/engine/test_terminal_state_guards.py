@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents import conversations
-from sot_tui.agents.report import REPORT, SETTING_UP, StatusReport
+from sot_tui.agents.report import REPORT, SETTING_UP, BackgroundTask, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.agents.transcripts.reading.entries import PROMPT
@@ -194,6 +194,27 @@ async def test_shell_when_at_its_prompt_then_it_runs_no_program(scene, monkeypat
     assert terminal.shown.running == ""
 
 
+@in_fake_time
+async def test_result_when_its_agent_is_put_to_rest_then_it_is_still_unseen(scene, monkeypatch):
+    terminal = await track(scene, monkeypatch)
+    await terminal.tell("done")
+    terminal.rows = [replace(ROW, phase=TerminalPhase.ENDED, last_session=Session("claude", "s"))]
+    terminal.publish()
+    assert terminal.shown.report.state == "done"
+
+
+@in_fake_time
+async def test_dialog_when_another_subagent_asks_then_the_old_text_is_dropped(scene, monkeypatch):
+    def ask(name):
+        terminal.send_signs(TerminalStatus(report("working", parts=(BackgroundTask(name, "blocked", "", NOW),))))
+
+    terminal = await track(scene, monkeypatch)
+    ask("first")
+    await terminal.draw(RUN_IT)
+    ask("second")
+    assert terminal.shown.screen.says == ""
+
+
 def open_turns(scene):
     return UnfinishedTurnStore(scene.home, scene.environ, InlineExecutor().run)
 
@@ -324,6 +345,7 @@ async def test_hand_over_when_saved_then_a_new_engine_holds_back_all_but_its_fir
         "r", launch, launch, "first", "", "", "", resumes_first=True, step=hand_over_journal.PROMPTING
     )
     await hand_over_journal.HandOverJournal(core).save("r", saved)
+    assert core.fleet.hand_overs == {"r": "claude"}
     journal = hand_over_journal.HandOverJournal(core)
     await journal.load()
     assert [journal.holds_back("r", prompt) for prompt in ("first", "other")] == [False, True]

@@ -6,18 +6,21 @@ from sot_tui.agents import limit_messages, report, terminal_status
 from sot_tui.agents.report import FILE, REPORT, SCREEN, TITLE, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.status import GitStatus
 from sot_tui.fleet import merges, needs, overview, proc_locks
+from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.session_matching import match_sessions_to_agents
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
+from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.turns import Turn, TurnTracker
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Continuation, InboxSummary, PendingAgentRequest, State
+from sot_tui.fleet.values import Continuation, InboxSummary, PendingAgentRequest, PromptQueue, QueuedPrompt, State
 from tests.support.state_scene import LIMIT, NOW, make_entry, make_fleet, make_row, stamp
 
 pytestmark = pytest.mark.guard
@@ -112,6 +115,40 @@ def test_address_when_two_sessions_or_a_containers_could_have_it_then_none_gets_
     assert "h" not in match_sessions_to_agents(make_fleet(make_entry()), sessions, links, NOW)
 
 
+def test_session_when_in_another_folder_or_without_a_route_then_it_gets_no_address_or_prompts():
+    matched = match_sessions_to_agents(make_fleet(make_entry()), [Session("gemini", "s", "/other")], {}, NOW)
+    assert "h" not in matched
+    assert not first(make_fleet(sessions=matched)).accepts_prompts
+
+
+def test_note_when_there_is_a_transcript_then_an_old_one_is_not_shown():
+    session = SESSION._replace(report=StatusReport("working"), transcript="/log")
+    assert first(make_fleet(make_entry(note="from last week"), sessions={"h": session})).status(NOW).summary == ""
+
+
+def test_limit_when_no_window_is_used_up_now_then_its_reset_is_unknown():
+    windows = (RateLimitWindow(300, 100, NOW - 9000, NOW), RateLimitWindow(10080, 40, NOW + 9000, NOW))
+    fleet = make_fleet(
+        make_row("error", says=LIMIT), sessions={"row:r": SESSION._replace(usage=SessionUsage(windows=windows))}
+    )
+    assert first(fleet).status(NOW).until == 0
+
+
+def test_line_when_a_check_a_review_or_a_hold_needs_a_look_then_it_says_so():
+    failed = make_fleet(make_row("done"), checks={"row:r": WorkCheck(CheckState.FAILED, "test_tax", turn=NOW - 100)})
+    assert "test_tax" in needs.list_items_needing_user(failed, {}, NOW)[0]["text"]
+    assert AgentReview(findings=2, open_findings=2).format_badge(None, None) == "2 findings"
+    queue = PromptQueue((QueuedPrompt("p", "go"),), "held: no account", stuck_line="row:r")
+    held = make_fleet(make_row(interrupted=NOW), queues={"row:r": queue})
+    assert build_display_status(held, first(held), NOW).summary == queue.paused
+
+
+def test_wait_when_a_dialog_is_open_then_neither_mail_nor_a_check_prolongs_it():
+    fleet = make_fleet(make_row("blocked"), checks={"row:r": WorkCheck()})
+    turn = turn_progress.check_whether_turn_has_ended(fleet, first(fleet), NOW, turn_is_due=True, awaits_reply=False)
+    assert turn_progress.include_check(turn, first(fleet), NOW).outcome == "blocked"
+
+
 # -- what agents report -----------------------------------------------------------------------------------------------
 
 
@@ -172,3 +209,11 @@ def test_old_mail_when_it_is_first_counted_then_it_is_no_new_need():
 def test_limit_when_unsettled_or_long_past_then_it_is_not_announced(since, notices):
     fleet = make_fleet(make_row("error", says=LIMIT, since=since))
     assert len(list(find_unreported_usage_limits(fleet, NOW, ()))) == notices
+
+
+@pytest.mark.parametrize(("state", "says"), [("done", "Done"), ("blocked", "permission prompt")])
+def test_change_when_the_transcript_lacks_its_text_then_it_waits_a_moment(state, says):
+    fleet = make_fleet(
+        make_row(state, says=says, since=19), sessions={"row:r": Session("claude", "s", transcript="/log")}
+    )
+    assert list_news(make_fleet(), fleet) == []

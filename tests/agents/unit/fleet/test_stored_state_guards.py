@@ -1,5 +1,6 @@
 """State on disk that cannot be read is reported, and is neither taken for empty nor overwritten."""
 
+import fcntl
 import json
 import shlex
 from pathlib import Path
@@ -154,3 +155,18 @@ def test_unopened_mail_when_the_comm_home_has_moved_then_its_own_follows_and_no_
     path = write_state(scene, unopened_mail.FILE, {str(old): {"me": [1]}, scene.home.path: {"me": [2]}, **other})
     former_names.migrate_snoozes_and_unopened_mail(scene.home, scene.environ)
     assert json.loads(path.read_text()).items() >= {scene.home.path: {"me": [1, 2]}, **other}.items()
+
+
+@pytest.mark.shorten(scan, COUNT_WAIT_SECS=0.01)
+def test_inbox_when_it_is_being_written_then_it_is_busy_and_not_empty(scene):
+    scene.write_inbox("h", "hi")
+    with scene.write(scene.home.inbox_lock_path("h")).open() as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        assert scan.count_unread_mail(scene.home, "h").trust is MailCountStatus.BUSY
+
+
+def test_first_frame_when_a_session_runs_in_our_terminal_then_it_is_left_to_the_engine(scene):
+    scene.processes.add(499, "sot-capsule", "/state/workspaces/r")
+    scene.processes.add(500, "claude", parent=499)
+    scene.write(".claude/sessions/500.json", {"sessionId": "s"})
+    assert scan.add_external_agents_to_startup_snapshot(scene.home, scene.environ, None) is None

@@ -49,8 +49,10 @@ def test_new_account_when_the_user_chose_otherwise_then_nothing_is_installed(sce
     for name, contents in {"settings.json": {}, **files}.items():
         scene.write(f".claude-auth/work/{name}", contents)
     before = (scene.user_home / ACCOUNT_SETTINGS).read_text()
+    other = scene.write(".claude-auth/other/settings.json", {})
     install_targets.install_hooks_for_new_account(scene.home, CLAUDE, scene.environ, "work")
     assert ((scene.user_home / ACCOUNT_SETTINGS).read_text() != before) == is_installed
+    assert other.read_text() == "{}\n"
 
 
 @pytest.mark.parametrize("is_temporary", [True, False])
@@ -86,6 +88,22 @@ def test_skill_when_its_place_is_unreadable_then_it_is_not_taken_for_missing(sce
 def test_skill_when_it_cannot_be_written_then_the_error_names_it(scene):
     with pytest.raises(UnreadableError, match="could not be written"):
         skills.install_skill(scene.home, f"{scene.write('file')}/SKILL.md", "sot-comm")
+
+
+def test_skill_when_it_cannot_be_removed_then_the_error_names_it(scene, monkeypatch):
+    def refuse(_path):
+        raise PermissionError
+
+    path = f"{scene.user_home}/skills/sot-comm/SKILL.md"
+    skills.install_skill(scene.home, path, "sot-comm")
+    monkeypatch.setattr(scene.home.disk, "unlink", refuse)
+    with pytest.raises(UnreadableError, match="could not be removed"):
+        skills.uninstall_skill(scene.home, path, "sot-comm")
+
+
+def test_installed_hook_when_its_command_cannot_be_parsed_then_it_does_not_count(scene):
+    scene.write(SETTINGS, with_hooks('"\\"/sot-tui'))
+    assert installed_hooks.find_installed_hook_commands(scene.home, CLAUDE, scene.environ, str(scene.folder)) == {}
 
 
 def test_hooks_when_switched_off_then_each_cause_is_named_with_a_safe_fix(scene, monkeypatch):

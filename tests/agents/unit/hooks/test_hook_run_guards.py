@@ -143,6 +143,18 @@ def test_clear_when_mail_was_announced_and_a_turn_interrupted_then_both_are_reme
     assert mail_signals.get_mail_signal_file(scene.home, scene.environ, "t").has_flag_file(mail_signals.TURN)
 
 
+def test_mail_when_an_agent_started_our_terminal_or_the_conversation_is_another_then_it_is_announced(scene):
+    scene.write_inbox("h", "hi")
+    scene.processes.add(498, "codex")
+    scene.processes.add(499, "sot-capsule", parent=498)
+    scene.processes.add(500, "claude", parent=499)
+    scene.processes.run_below(500)
+    for name in ("s", "t"):
+        event = HookInput({"session_id": name, "source": "resume"})
+        mail_notice.set_up_new_mail_signal_file(scene.home, scene.environ, event)
+        assert announce(scene, session_id=name)
+
+
 # -- permission requests ----------------------------------------------------------------------------------------------
 
 

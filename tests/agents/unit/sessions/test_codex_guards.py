@@ -12,6 +12,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_forms
 from sot_tui.agents.doors.request_form import ReplyToAgentRequest
 from sot_tui.agents.sessions import codex_files, codex_server
+from sot_tui.agents.sessions.discovery import THREAD_CLOSE_SECS
 from sot_tui.agents.sessions.session import INTERRUPTED, CachedFileReader, Session
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base import peers
@@ -87,7 +88,10 @@ def test_terminal_when_it_holds_two_threads_then_its_session_is_in_doubt(scene):
     open_thread(scene)
     assert not scene.scan()[0].maybe_left
     open_thread(scene, thread="t2")
-    assert [session.maybe_left for session in scene.scan()] == [True]
+    with scene.open_scanner() as scanner:
+        assert [session.maybe_left for session in scanner.scan_sessions()] == [True]
+        scene.clock.advance(THREAD_CLOSE_SECS)
+        assert [session.maybe_left for session in scanner.scan_sessions()] == [False]
 
 
 @pytest.mark.parametrize(
@@ -96,6 +100,7 @@ def test_terminal_when_it_holds_two_threads_then_its_session_is_in_doubt(scene):
         ({}, codex_files.QUESTION, True),
         ({}, "Ask Codex anything", False),
         ({"finished": 0.0}, "", False),
+        ({"transcript": ""}, "", False),
         ({"maybe_left": True}, "", False),
     ],
 )
@@ -150,7 +155,9 @@ class ScriptedServer:
                 "thread/loaded/list": {"data": list(self.threads)},
                 "thread/read": {"thread": self.threads.get(message["params"].get("threadId"))},
                 "thread/turns/list": {"data": self.turns},
-                "thread/resume": {"initialTurnsPage": {"data": [{"items": [{"id": "i", "changes": self.changes}]}]}},
+                "thread/resume": {
+                    "initialTurnsPage": {"data": [{"items": [{"id": "earlier"}, {"id": "i", "changes": self.changes}]}]}
+                },
             }
             is_refused = message["method"] in self.refused
             reply = {"error": {"message": self.error}} if is_refused else {"result": results.get(message["method"], {})}
@@ -226,6 +233,26 @@ def test_request_when_its_thread_goes_on_then_it_is_dropped_and_the_thread_relea
     client.list_sessions(track_requests=True)
     assert client.requests == {}
     assert "thread/unsubscribe" in server.sent
+    assert ask(server, client), "a server may use the same number again"
+
+
+@pytest.mark.parametrize("is_closed", [True, False])
+def test_notice_when_refused_then_that_is_an_error_until_it_works_or_the_thread_closes(server, client, is_closed):
+    server.refused.add("thread/queue/add")
+    assert not client.queue_message("t1", "hi")
+    assert client.errors
+    server.refused.clear()
+    if is_closed:
+        server.tell("thread/closed", threadId="t1")
+        client.list_sessions()
+    else:
+        assert client.queue_message("t1", "hi")
+    assert (client.errors, client.has_thread("t1")) == ({}, False)
+
+
+def test_slash_command_when_the_server_has_a_call_for_it_then_it_is_not_sent_as_text(server, client):
+    assert client.start_turn_if_idle("t1", "/compact", "m1")
+    assert server.sent == ["thread/read", "thread/compact/start"]
 
 
 def test_answer_when_its_words_are_refused_then_it_is_not_sent_without_them(server, client):
@@ -312,6 +339,7 @@ def test_served_threads_when_one_terminal_is_free_in_their_folder_then_the_newes
     open_thread(scene)
     for pid, folder in ((500, "/p"), (600, "/p"), (601, "/other")):
         scene.processes.add(pid, "codex", terminal=f"pts/{pid}", cwd=folder)
+    scene.processes.add(602, "codex", "--remote", f"unix://{scene.folder}/private", terminal="pts/602")
     assert {session.id: session.pid for session in scene.scan()} == {"t1": 500, "old": 0, "new": 600}
 
 
@@ -320,6 +348,13 @@ def test_served_thread_when_it_works_again_then_its_logged_turn_is_not_finished(
     server.set_thread(status={"type": "active"})
     open_thread(scene, event("task_complete"), argv=("codex", "app-server"))
     assert [session.finished for session in scene.scan()] == [0]
+
+
+def test_served_thread_when_it_waits_then_its_log_names_the_command(scene, server):
+    scene.write(SOCKET)
+    server.set_thread(status=WAITING)
+    open_thread(scene, event("function_call", name="shell", arguments='{"cmd": "ls"}'), argv=("codex", "app-server"))
+    assert [session.report.says for session in scene.scan()] == ["approve: ls"]
 
 
 def test_thread_when_it_closes_while_it_is_read_then_that_is_no_error(server, client):
@@ -403,3 +438,10 @@ def test_message_when_closing_huge_cut_or_late_then_receiving_fails(link, data, 
     clock.advance(secs)
     with pytest.raises(error, match=message):
         websocket.receive()
+
+
+def test_ping_when_received_then_it_is_answered(link):
+    websocket, _, far = link
+    far.sendall(b"\x89\x00")
+    websocket.receive()
+    assert far.recv(1, socket.MSG_DONTWAIT) == b"\x8a"

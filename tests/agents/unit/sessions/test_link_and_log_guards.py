@@ -259,6 +259,20 @@ def test_default_account_when_selected_then_the_folder_variable_is_removed(scene
     environ = scene.environ | {"CLAUDE_CONFIG_DIR": "/accounts/work"}
     conversations.set_config_folder_variable(claude.TABLE, environ, f"{scene.user_home}/.claude")
     assert environ == scene.environ
+    conversations.set_config_folder_variable(claude.TABLE, environ, "/accounts/work")
+    assert environ["CLAUDE_CONFIG_DIR"] == "/accounts/work"
+
+
+def test_folder_option_when_the_user_gave_one_then_it_is_noticed():
+    assert [get_adapter("codex").has_folder_option([option]) for option in ("--cd=/p", "--search")] == [True, False]
+
+
+def test_agent_when_another_os_user_runs_it_then_it_is_not_this_users(scene, monkeypatch):
+    monkeypatch.setattr(scene.processes, "read_owner_uid", lambda _: os.geteuid() + 1)
+    with scene.open_scanner() as scanner:
+        scanner.scan_sessions()
+        scene.processes.add(500, "codex", hidden=True)
+        assert not scanner.may_have_new_sessions()
 
 
 # -- trust and permissions --------------------------------------------------------------------------------------------

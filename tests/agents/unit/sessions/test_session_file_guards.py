@@ -24,7 +24,7 @@ from sot_tui.agents.sessions.session import (
 from sot_tui.agents.transcripts.summaries import follower, pi_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base import paths
-from tests.support.state_scene import NOW, StateScene, stamp
+from tests.support.state_scene import LIMIT, NOW, StateScene, stamp
 
 pytestmark = pytest.mark.guard
 
@@ -202,6 +202,19 @@ def test_claude_dialog_when_the_user_did_not_open_it_then_it_blocks(scene, waiti
     scene.write(".claude/history.jsonl", {"sessionId": "s1", "timestamp": (NOW + typed) * 1000, "display": "/model"})
     report = scene.scan()[0].report
     assert (report.kind == MENU, report.is_blocked) == (is_menu, not is_menu)
+    assert (report.state == "working") == (is_menu and len(records) == 1)
+
+
+def test_claude_limit_when_it_has_set_its_own_timer_then_that_is_known(scene):
+    timer = {"type": "system", "content": "Usage limit reached; set to continue automatically"}
+    start_claude(scene, prompt(), answer(content=LIMIT, isApiErrorMessage=True), timer)
+    assert scene.scan()[0].usage.continues_at_reset
+
+
+def test_session_when_in_the_background_or_another_account_then_it_has_no_terminal_and_its_own_plan(scene):
+    start_claude(scene, kind="bg", process={"terminal": "pts/3", "CLAUDE_CONFIG_DIR": f"{scene.user_home}/work"})
+    (scene.user_home / ".claude").rename(scene.user_home / "work")
+    assert [(session.terminal, session.account) for session in scene.scan()] == [("", f"{scene.user_home}/work")]
 
 
 # -- the scan ---------------------------------------------------------------------------------------------------------
@@ -276,6 +289,7 @@ def test_copilot_lock_when_left_over_or_oddly_named_then_it_is_no_session(scene)
     ("event", "state"),
     [
         (("session.resume", {}), "idle"),
+        (("permission.completed", {"result": {"interrupt": True}}), "idle"),
         (("abort", {}), "idle"),
         (("assistant.message", {"toolRequests": [{}]}), "working"),
         (("session.error", {"message": "boom"}), "error"),
@@ -288,6 +302,12 @@ def test_copilot_event_when_logged_then_it_gives_the_state(scene, event, state):
     scene.processes.add(500, "copilot")
     start_copilot(scene, event)
     assert scene.scan()[0].report.state == state
+
+
+def test_copilot_request_when_answered_then_it_no_longer_blocks(scene):
+    scene.processes.add(500, "copilot")
+    start_copilot(scene, *((f"permission.{step}", {"requestId": "1"}) for step in ("requested", "completed")))
+    assert scene.scan()[0].report.state == "working"
 
 
 # -- Gemini CLI, pi and opencode --------------------------------------------------------------------------------------
