@@ -4,6 +4,7 @@ import gc
 import os
 import signal
 from pathlib import Path
+from types import SimpleNamespace
 from unittest import mock
 
 import pytest
@@ -143,3 +144,29 @@ def test_check_when_it_failed_or_passed_only_at_the_second_run_then_it_needs_a_l
     assert not WorkCheck(CheckState.PASSED).needs_a_look
     assert WorkCheck(CheckState.FAILED).needs_a_look
     assert WorkCheck(CheckState.PASSED, evidence=PassEvidence(first_failure="test_a")).needs_a_look
+
+
+def test_sotd_when_help_is_requested_then_the_command_does_not_run(monkeypatch, capfd):
+    monkeypatch.setattr(restart, "stop_daemon", must_not_run)
+    assert sotd.main(["stop", "--help"]) == 0
+    assert "Usage: sotd stop" in capfd.readouterr().out
+
+
+def test_plan_when_there_is_no_hosts_file_then_that_is_said(capfd):
+    assert sotd.main(["topology", "plan", "--self", "hub"]) == 1
+    assert "no hosts.toml" in capfd.readouterr().err
+
+
+def test_command_when_it_runs_on_windows_then_it_is_refused(monkeypatch, capfd):
+    monkeypatch.setattr(cli, "os", SimpleNamespace(**{**vars(os), "name": "nt"}))
+    assert cli.main(["--version"]) == 1
+    assert "Windows is not supported" in capfd.readouterr().err
+
+
+def test_dashboard_when_it_crashes_at_its_start_then_the_traceback_is_saved(monkeypatch, private_folder):
+    monkeypatch.setenv("TEXTUAL_DRIVER", "any")
+    monkeypatch.setattr(libraries, "describe_library_conflict", lambda **_: "")
+    monkeypatch.setattr(lean_imports, "import_dashboard_libraries", mock.Mock(side_effect=KeyError("bug")))
+    with mock.patch.object(signal, "signal"), mock.patch.object(gc, "disable"):
+        assert cli.main([]) == 1
+    assert any("KeyError" in path.read_text() for path in private_folder.rglob("*") if path.is_file())

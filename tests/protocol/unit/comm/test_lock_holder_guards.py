@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.process_proof import parse_process_record
-from sot_tui.comm import inbox_lock, lock_files, lock_inspection, registry, registry_lock
+from sot_tui.comm import inbox_lock, lock_files, lock_inspection, mounts, registry, registry_lock
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.wire import daemon_lock
@@ -100,3 +100,18 @@ def test_daemon_lock_when_its_file_cannot_be_checked_then_the_engine_keeps_it(ho
         assert daemon_lock.is_daemon_lock_still_valid(home, os.environ, held)
     finally:
         daemon_lock.release_daemon_lock(home, held)
+
+
+def test_daemon_lock_when_its_pid_file_cannot_be_made_then_it_still_excludes_others(home):
+    os.makedirs(paths.daemon_pid_lock_path(os.environ))
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    try:
+        assert isinstance(daemon_lock.try_acquire_daemon_lock(home, os.environ), daemon_lock.DaemonLockHolder)
+    finally:
+        daemon_lock.release_daemon_lock(home, held)
+
+
+def test_mount_when_macos_cannot_tell_its_type_then_its_reads_prove_no_death(home, monkeypatch):
+    monkeypatch.setattr(mounts, "sys", Mock(platform="darwin"))
+    monkeypatch.setattr(home.disk, "is_on_local_mount", Mock(side_effect=OSError(errno.EIO, "I/O error")))
+    assert not mounts.comm_home_guarantees_fresh_reads(home)

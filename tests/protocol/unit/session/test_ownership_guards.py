@@ -10,6 +10,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm import registry
 from sot_tui.session import (
     handle_choice,
@@ -28,6 +29,7 @@ from sot_tui.session import (
 )
 from sot_tui.session.handle_owners import AddressOwnerLookup
 from tests.support.fake_session import NOW, FakeSession
+from tests.support.fake_system import JumpingClock
 
 pytestmark = pytest.mark.guard
 
@@ -239,3 +241,101 @@ def test_caller_when_an_agents_package_runs_it_under_another_name_then_it_is_not
     session.with_ancestors(["bun", f"/lib/node_modules/{CODEX.package}/main.js"])
     reason = user_check.explain_why_caller_is_not_user(session.home, session.environ, session.home.procs.pid())
     assert reason == f"it runs below {CODEX.name}, an agent"
+
+
+def test_shared_self_file_when_it_is_this_projects_again_then_a_saved_copy_is_ignored(session):
+    saved = terminal_self_files.project_self_file_path(session.home, session.environ, "box-a", str(session.cwd))
+    session.write_self_file("old\nrepo=alpha\nroot={root}\n", Path(saved)).write_self_file(OWN_SELF_FILE)
+    assert session.who_am_i().name == "h"
+
+
+def test_legacy_self_file_when_it_cannot_be_upgraded_then_the_session_keeps_its_address(session, monkeypatch):
+    session.in_row("api").write_self_file("h\nrepo=alpha\n")
+    monkeypatch.setattr(session.home.disk, "replace", Mock(side_effect=PermissionError(13, "Permission denied")))
+    assert session.who_am_i().name == "h"
+
+
+def test_address_when_the_registry_is_unreadable_then_none_counts_as_free(session):
+    caller = run_by_claude(session.registry("{"))
+    assert not join_isolation.find_free_handle(session.home, session.environ, session.who_am_i())
+    with join_isolation.use_isolated_registration_environment(*caller) as prepared:
+        assert prepared == session.environ
+
+
+@pytest.mark.parametrize(("handle", "is_moved"), [("theirs", True), ("../theirs", False)])
+def test_shared_self_file_when_another_agent_uses_its_valid_address_then_it_is_moved_aside(
+    session, others, monkeypatch, handle, is_moved
+):
+    monkeypatch.setattr(os, "isatty", lambda _: False)
+    others.add(handle)
+    session.write_self_file(f"{handle}\nrepo=beta\nroot=/other\n")
+    with join_isolation.use_isolated_registration_environment(session.home, session.environ, str(session.cwd)):
+        assert session.self_file.exists() != is_moved
+
+
+def test_address_when_terminals_join_as_it_in_turn_then_only_the_last_open_one_holds_it(session, monkeypatch):
+    starts = {5: "50", 6: "60"}
+    monkeypatch.setattr(session.home.procs, "read_process_start_time", starts.get)
+    monkeypatch.setattr(os, "isatty", lambda _: True)
+    for terminal in (5, 6):
+        monkeypatch.setattr(os, "getsid", Mock(return_value=terminal))
+        with join_isolation.use_isolated_registration_environment(
+            session.home, session.environ, str(session.cwd), "h"
+        ) as prepared:
+            joining.register_session(session.home, prepared, str(session.cwd), joining.JoinRequest("h"))
+    monkeypatch.setattr(os, "getsid", lambda _: 5)
+    assert terminal_self_files.is_joined_in_other_terminal(session.home, session.environ, "box-a", "h")
+    del starts[6]
+    assert not terminal_self_files.is_joined_in_other_terminal(session.home, session.environ, "box-a", "h")
+
+
+def test_agent_when_its_start_time_is_unreadable_then_it_has_no_file_that_a_later_process_could_inherit(
+    session, monkeypatch
+):
+    home, environ, _ = run_by_claude(session)
+    monkeypatch.setattr(home.procs, "read_process_start_time", lambda _: UNREADABLE_FIELD)
+    assert not terminal_self_files.agent_self_file_path(home, environ, "box-a")
+
+
+def test_address_when_an_agent_joins_then_it_is_linked_to_that_agent(session, monkeypatch):
+    monkeypatch.setattr(handle_links, "find_ancestor_agent", lambda _: (5, catalog.DEFAULT.session_variable))
+    monkeypatch.setattr(session.home.procs, "read_process_start_time", lambda _: "77")
+    session.environ[catalog.DEFAULT.session_variable] = THREAD
+    session.assert_joins("h")
+    assert handle_links.is_handle_used_by_this_session(session.home, session.environ, "h")
+
+
+@pytest.mark.parametrize("action", ["join", "leave"])
+def test_pending_join_when_the_session_joins_or_leaves_then_it_is_dropped(session, action):
+    scratch.write_file(session.in_row("api").home, marker := scratch.pending_join_marker_name("api"), "h")
+    if action == "join":
+        session.assert_joins("h")
+    else:
+        joining.unregister_session(session.home, session.who_am_i())
+    assert not scratch.file_exists(session.home, marker)
+
+
+@pytest.mark.parametrize(("is_locked", "seconds", "attempts"), [(True, 0, 5), (True, 10, 2), (False, 0, 1)])
+def test_start_hook_when_a_join_fails_then_it_retries_only_a_lock_and_only_in_time(
+    session, monkeypatch, is_locked, seconds, attempts
+):
+    def fail(*_args):
+        home.clock.advance(seconds)
+        return registry.RegistryWriteFailed("FAILED", is_locked)
+
+    home = session.in_row("api").home._replace(clock=JumpingClock())
+    monkeypatch.setattr(registry, "update_registry", update := Mock(side_effect=fail))
+    start.join_and_build_instructions(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
+    assert update.call_count == attempts
+
+
+def test_leave_when_the_self_file_cannot_be_removed_then_that_is_said(session, monkeypatch):
+    session.assert_joins("h")
+    monkeypatch.setattr(identity, "remove_self_file", Mock(side_effect=PermissionError(13, "Permission denied")))
+    assert "stays: Permission denied" in joining.unregister_session(session.home, session.who_am_i()).message
+
+
+def test_entry_when_its_name_is_a_path_then_its_removal_writes_no_file_there(session):
+    session.write_registry({"../stray": None})
+    joining.remove_other_sessions_entry(session.home, session.who_am_i(), "../stray", session.environ)
+    assert not list(session.folder.rglob("stray*"))

@@ -3,6 +3,7 @@
 import json
 import os
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -10,9 +11,10 @@ from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths, runner
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.comm import frames, questions, registry
+from sot_tui.comm import frames, inbox, questions, registry, unread_cache
 from sot_tui.comm.poll_pages import PollOutputPage
 from sot_tui.session import (
+    announced_mail,
     first_task,
     paged_poll,
     replying,
@@ -186,3 +188,52 @@ def test_jump_when_the_socket_has_control_characters_or_tmux_fails_then_it_is_re
     monkeypatch.setattr(runner, "run_program", lambda *_: failure)
     with pytest.raises(tmux_jump.TmuxError, match="no client"):
         tmux_jump.switch_client(target)
+
+
+@pytest.mark.parametrize("error", [TimeoutError, FileNotFoundError])
+def test_jump_when_tmux_hangs_or_is_missing_then_that_is_reported(monkeypatch, error):
+    monkeypatch.setattr(runner, "run_program", Mock(side_effect=error))
+    with pytest.raises(tmux_jump.TmuxError, match="not answer" if error is TimeoutError else "not be started"):
+        tmux_jump.switch_client(Session("claude", "s"))
+
+
+def test_task_when_a_shell_is_spawned_then_it_is_not_typed(session, daemon):
+    assert isinstance(spawn(session, agent=catalog.SHELL.key, task="make clean"), spawning.TerminalCommandSuccess)
+    assert "tui.do" not in dict(daemon.requests)
+
+
+def test_spawn_when_the_folders_agent_has_ended_then_its_address_is_reused(session, daemon):
+    ended = {"workspace_id": "old", "phase": "terminal", "project_root": str(session.cwd), "agent_name": "new"}
+    daemon.replies["workspace.list"]["workspaces"].append(ended)
+    session.write_registry({"new": session.entry(workspace_id="old")})
+    assert isinstance(spawn(session), spawning.TerminalCommandSuccess)
+
+
+def test_spawn_when_the_remembered_arguments_are_unreadable_then_nothing_starts(session, daemon):
+    Path(paths.tui_state_folder(session.environ), "start-defaults.json").mkdir(parents=True)
+    assert "nothing was spawned" in spawn(session).message
+    assert not daemon.requests
+
+
+def test_reserved_address_when_it_would_share_an_inbox_then_it_is_not_registered(session, monkeypatch):
+    monkeypatch.setattr(session.home.disk, "exists", lambda path: path.endswith("/INBOX") or os.path.exists(path))
+    plan = spawning.SpawnPlan(session.who_am_i().project, "box-a", "alpha", "PEER")
+    spawning.preregister_agent_address(session.home, plan, "new", "claude")
+    assert "PEER" not in session.agents()
+
+
+@pytest.mark.parametrize("cursor", ["3", "2030-01-01T00:00:00Z"])
+def test_unread_count_when_new_lines_change_what_the_cursor_means_then_it_is_counted_again(session, cursor):
+    line = frames.encode_frame("peer", "h", "", "x" * unread_cache.TAIL_BYTES, TS)
+    Path(session.home.cursor_path("h")).write_text(cursor)
+    inbox.append_lines(session.home, "h", line)
+    inbox.count_unread(session.home, "h")
+    inbox.append_lines(session.home, "h", line * 2)
+    assert inbox.count_unread(session.home, "h").unread == 0
+
+
+def test_mail_notice_when_the_session_gets_a_new_id_then_it_is_not_repeated(session):
+    count = inbox.UnreadCount(1, total=1, newest=1)
+    assert announced_mail.try_claim_unread_mail_notice(session.home, "old", count)
+    announced_mail.copy_last_notice_record(session.home, "old", "new")
+    assert not announced_mail.try_claim_unread_mail_notice(session.home, "new", count)

@@ -1,22 +1,25 @@
 """A fault or an odd frame affects only its own request or connection, and is never taken for a success."""
 
 import asyncio
+import errno
 import json
 import os
+import socket
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from sot_tui.base import paths, processes
+from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.control import hub, listener, server
 from sot_tui.engine.control.links import HubLink
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.engine.ops.admission import ClientHello, HandshakeValidator
+from sot_tui.engine.ops.request import OpReply
 from sot_tui.wire import client as wire, links
-from tests.support.control_client import DEADLINE_S, ControlClient, hello, request_like_script
+from tests.support.control_client import DEADLINE_S, ControlClient, hello, request, request_like_script
 from tests.support.fake_system import JumpingClock
 from tests.support.in_process_daemon import daemon
 from tests.support.mailbox import mail_home
@@ -26,9 +29,9 @@ pytestmark = pytest.mark.guard
 
 MAIL = DeliveryRequest("web", "h", "build is green")
 HOSTS = 'hub = "hub"\n[host.hub]\ndaemon = true\n[host.atlas]\nfrontend = true\n'
-# Sends its first argument, and saves the first response in the file that its second argument names.
+# Sends its first argument, and ends once it has saved the response to request 9 in its second.
 FAKE_SSH = """printf %s "$1"
-while read -r frame; do case $frame in *'"kind":"res"'*) printf %s "$frame" > "$2"; exit;; esac; done"""
+while read -r frame; do case $frame in *'"id":9,"kind":"res"'*) printf %s "$frame" > "$2"; exit;; esac; done"""
 
 
 @pytest.fixture
@@ -175,7 +178,68 @@ async def test_link_when_the_hub_does_not_clearly_accept_its_hello_then_it_is_ne
 
 async def test_link_when_filing_an_offer_crashes_then_the_hub_is_told(linked_home, monkeypatch):
     monkeypatch.setattr(InboxDeliverer, "deliver_message", AsyncMock(side_effect=KeyError("bug")))
-    frames = line("res", "hello", {}) + line("req", "comm.file", MAIL.to_forwarding_payload())
+    frames = line("res", "hello", {}) + line("req", "comm.file", MAIL.to_forwarding_payload(), 9)
     await run_link_until_it_fails(linked_home, monkeypatch, frames)
     response = json.loads(linked_home.disk.read(f"{linked_home.path}/response"))
     assert "KeyError" in response["payload"]["error"]
+
+
+class SlowHandler:
+    """A request handler that yields to the loop, and records how many calls overlap."""
+
+    def __init__(self, result):
+        self.result, self.running, self.most_running = result, 0, 0
+
+    async def __call__(self, *_args):
+        self.running += 1
+        self.most_running = max(self.most_running, self.running)
+        await asyncio.sleep(0)
+        self.running -= 1
+        return self.result
+
+
+async def test_link_when_offers_exceed_its_limit_then_they_wait(linked_home, monkeypatch):
+    monkeypatch.setattr("sot_tui.engine.control.links.PENDING_LIMIT", 1)
+    monkeypatch.setattr(InboxDeliverer, "deliver_message", handler := SlowHandler(InboxDeliverySuccess()))
+    frames = line("res", "hello", {}) + b"".join(
+        line("req", "comm.file", MAIL.to_forwarding_payload(), number) for number in (8, 9)
+    )
+    await run_link_until_it_fails(linked_home, monkeypatch, frames)
+    assert handler.most_running == 1
+
+
+async def test_connection_when_requests_exceed_its_limit_then_they_wait_and_a_refusal_keeps_its_text(home, monkeypatch):
+    monkeypatch.setattr("sot_tui.engine.ops.connection.PENDING_LIMIT", 1)
+    ops = {"slow": SlowHandler(OpReply({})), "refused": AsyncMock(side_effect=RefusedError("not now"))}
+    monkeypatch.setattr(server, "build_op_table", lambda: ops)
+    async with daemon(home) as running, ControlClient(running.path) as client:
+        client.send(hello() + request("slow", {}) * 2)
+        assert (await client.ask("refused", {}))["error"] == "refused payload: not now"
+    assert ops["slow"].most_running == 1
+
+
+async def test_server_when_an_accept_or_a_peer_check_fails_then_the_next_client_is_served(home, monkeypatch):
+    accept, failures = listener.accept_connection, [OSError(errno.EMFILE, "Too many open files")]
+
+    async def accept_after_failure(bound):
+        if failures:
+            raise failures.pop()
+        return await accept(bound)
+
+    monkeypatch.setattr(server, "ACCEPT_PAUSE_SECS", 0)
+    monkeypatch.setattr(listener, "accept_connection", accept_after_failure)
+    monkeypatch.setattr(peers, "get_peer_pid", Mock(side_effect=[OSError, os.getpid()]))
+    async with daemon(home) as running:
+        async with ControlClient(running.path) as client:
+            assert not await client.read_to_eof()
+        assert "error" not in await request_like_script(running.path, "ping", {})
+
+
+def test_socket_when_its_path_is_too_long_or_holds_another_kind_of_socket_then_it_is_refused(home):
+    with pytest.raises(RefusedError, match="could not listen"):
+        listener.open_control_socket(home, f"{home.path}/{'x' * 120}")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other:
+        other.bind(path := f"{home.path}/sock")
+        with pytest.raises(RefusedError, match="could not be looked at"):
+            listener.open_control_socket(home, path)
+    assert os.path.lexists(path)
