@@ -240,9 +240,11 @@ class PromptQueueStore:
         await self._discard(make_terminal_agent_id(row), lambda prompt: prompt.continuation is not None)
 
     async def hold_until_prompted(self, row: str, reason: str) -> None:
+        """Hold a queue whose agent has ended, in place of a vaguer reason for the same hold. Other holds stay."""
+        ended = queue_file.AGENT_ENDED
         await self.update_queue(
             make_terminal_agent_id(row),
-            lambda queue: queue if queue.hold else queue.with_hold(queue_file.AGENT_ENDED, reason),
+            lambda queue: queue.with_hold(ended, reason) if queue.hold in {"", ended} else queue,
         )
 
     async def _discard(self, key: str, is_unwanted: Callable[[StoredPrompt], bool]) -> None:

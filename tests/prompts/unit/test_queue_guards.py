@@ -12,7 +12,7 @@ from sot_tui.engine.core import EngineCore
 from sot_tui.engine.prompts.queues import PromptQueueStore
 from sot_tui.engine.prompts.route import DeliveryStatus
 from sot_tui.engine.prompts.server_route import QueueCommandRoute
-from sot_tui.fleet.queue_file import StoredPrompt, queue_file_path
+from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, StoredPrompt, queue_file_path
 from sot_tui.fleet.values import Fleet
 
 
@@ -27,6 +27,14 @@ async def test_prompt_when_its_sender_repeats_it_then_it_is_queued_once(store):
     for _ in range(2):
         await store.add_prompt("row:api", StoredPrompt("id", "next"), "api", "")
     assert [prompt.text for prompt in store.queues["row:api"].prompts] == ["next"]
+
+
+@pytest.mark.parametrize(("hold", "reason"), [("", "failed"), (AGENT_ENDED, "failed"), (BY_USER, "earlier")])
+async def test_queue_when_a_hand_over_fails_then_it_says_so_unless_the_user_holds_it(store, hold, reason):
+    await store.add_prompt("row:api", StoredPrompt("id", "next"), "api", "")
+    await store.update_queue("row:api", lambda queue: queue.with_hold(hold, "earlier"))
+    await store.hold_until_prompted("api", "failed")
+    assert (store.queues["row:api"].hold, store.queues["row:api"].paused) == (hold or AGENT_ENDED, reason)
 
 
 async def test_queue_file_when_it_cannot_be_read_then_it_is_not_set_aside_as_damaged(store):
