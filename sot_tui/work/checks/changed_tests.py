@@ -37,7 +37,7 @@ _MANIFESTS = frozenset({"package.json", "pyproject.toml", "setup.cfg", "Cargo.to
 """They hold the check's settings among much else."""
 _RECIPES = {"make": "Makefile", "just": "justfile", "rake": "Rakefile"}
 _SCRIPT = re.compile(
-    r"""(?:^|[;&|(\n]|(?<![\w.-])(?:(?:ba|z)?sh|python[\d.]*|node|ruby|perl|run) )\s*['"]?([\w./-]+)"""
+    r"""(?:^|[;&|(\n]|(?<![\w.-])(?:(?:ba|z)?sh|python[\d.]*|node|ruby|perl|run) )\s*['"]?(?=([\w./-]+))"""
 )
 _SKIP = re.compile(r"[.@](?:[Ss]kip|xfail|only|Disabled|Ignore)|#\[ignore|\bx(?:it|describe)\(|(?m:^\s*return;?\s*$)")
 _TEST_SETTING = re.compile(
