@@ -133,7 +133,7 @@ class _BrowserAuthenticator:
                     and hmac.compare_digest(token.encode(), self.token.encode())
                 ):
                     self._token_used = True
-                    redirect = web.HTTPSeeOther(self.path)
+                    redirect = web.Response(status=303, headers={"Location": self.path})
                     redirect.set_cookie("sot-pass", self._cookie, httponly=True, samesite="Strict", path=self.path)
                     return redirect
             return web.Response(status=403, text=_NOT_ADMITTED)

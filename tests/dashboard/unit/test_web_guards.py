@@ -3,7 +3,6 @@
 import asyncio
 import os
 import signal
-import warnings
 
 import aiohttp
 import pytest
@@ -36,9 +35,7 @@ async def address(monkeypatch):
     monkeypatch.setattr(loop, "add_signal_handler", handlers.__setitem__)
     monkeypatch.setattr(procfs, "find_tcp_socket_owners", lambda *_: {0})
     serving = asyncio.create_task(web._serve_dashboard(0, writes=False))
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", "returning HTTPException", DeprecationWarning)
-        yield URL((await printed).strip())
+    yield URL((await printed).strip())
     handlers[signal.SIGTERM]()
     await serving
 
