@@ -413,7 +413,7 @@ class ComposeScreen(Dialog[None]):
         if self.is_open:
             self._show_send_progress_or_error()
             self.refresh_from_agent_snapshot()
-        if succeeded and self.is_current and self.window_state.drafts.get(self._draft.slot) is not self._draft:
+        if succeeded and self.is_active and self.window_state.drafts.get(self._draft.slot) is not self._draft:
             self.dismiss()
 
 

@@ -320,11 +320,12 @@ class DraftStore:
         """Send a draft and return whether it reached the inbox. On failure the draft stays stored."""
         if draft.sending:
             return False
-        if await self.was_sent_or_deleted_elsewhere(draft):
-            self._report(CommandOutcome(good=False, sentence=draft.send_error))
-            return False
-        sent_text, draft.sending, draft.send_error = draft.text, True, ""
+        draft.sending = True
         try:
+            if await self.was_sent_or_deleted_elsewhere(draft):
+                self._report(CommandOutcome(good=False, sentence=draft.send_error))
+                return False
+            sent_text, draft.send_error = draft.text, ""
             succeeded, summary, errors = await (
                 self._send_as_broadcast(draft) if draft.to_all else self._send_to_one_recipient(draft)
             )

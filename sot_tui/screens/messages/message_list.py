@@ -147,7 +147,7 @@ class MessageListScreen(BaseScreen[None]):
         message = self._shown
         if message is not None:
             self._show_header(message)
-            if self.is_current and self.window_state.now() - self._shown_since >= MARK_OPENED_SECS:
+            if self.is_active and self.window_state.now() - self._shown_since >= MARK_OPENED_SECS:
                 self.mark_message_opened(message)
 
     # -- message list --------------------------------------------------------------------------------------------------

@@ -256,3 +256,15 @@ async def test_message_when_read_or_copied_then_it_is_the_selected_one_inert_and
         file = engine.answers[CreateTempFileForEditor] = EditorTempFile("/message.txt")
         await act("open_editor")
         assert engine.commands_of_type(ReadAndDeleteEditorFile) == [ReadAndDeleteEditorFile(file)]
+
+
+async def test_message_when_another_screen_covers_it_then_it_is_not_marked_as_opened():
+    engine = Engine()
+    engine.answers[ReadInbox] = MessagePage(ME, (inbox_message(1, "anna", "hello", 0),), 1)
+    async with open_scene(engine, (70, 24)) as one:
+        await show(one, mail.InboxScreen(one.app.window_state, ME))
+        await show(one, DraftsScreen(one.app.window_state))
+        engine.moment += 60
+        one.app._refresh_screens()
+        await press(one)
+        assert engine.commands_of_type(MarkMessageOpened) == []

@@ -340,3 +340,20 @@ async def test_stored_drafts_when_from_another_machine_then_only_inert_unsent_pr
     assert [(draft.is_prompt, draft.to, draft.text.isprintable()) for draft in window.drafts.list_unsent()] == [
         (True, "", True)
     ]
+
+
+class ThreadedEngine(Engine):
+    """Like the real engine, it replies only after other tasks have run."""
+
+    async def run_command(self, command):
+        result = await super().run_command(command)
+        for _ in range(3):
+            await asyncio.sleep(0)
+        return result
+
+
+async def test_saved_message_when_send_is_pressed_twice_at_once_then_it_is_sent_once():
+    window = WindowState(engine := ThreadedEngine())
+    await window.drafts.save(draft := write_message(window))
+    await asyncio.gather(window.drafts.send_draft(draft), window.drafts.send_draft(draft))
+    assert len(engine.commands_of_type(SendMessage)) == 1
