@@ -50,6 +50,7 @@ def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude)
     logged(machine, rf"by a command \(pid \d+, {terminal}\): Answered “No”")
 
 
+@pytest.mark.guard
 def test_flood_of_refusals_is_counted_instead_of_logged():
     log, origin = RefusalLogRateLimiter(), CommandOrigin(CommandOriginChannel.SOCKET, 7)
     lines = [line for _ in range(5000) if (line := log.build_refusal_log_line("answer_need", origin, "an agent", 1.0))]

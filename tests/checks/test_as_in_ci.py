@@ -24,6 +24,7 @@ def test_commands_when_the_user_has_a_port_and_containers_then_they_get_their_ow
 
 
 @pytest.mark.parametrize("step", ["setup", "check"])
+@pytest.mark.guard
 def test_step_when_it_rewrites_a_tracked_file_then_the_work_has_not_passed(project, shop, step):
     project.save(project.work, {"deps.lock": "fits\n"})
     shop.use(**{"check": "true", step: "echo fits >deps.lock; git add deps.lock; touch new"})
@@ -53,6 +54,7 @@ def test_failure_when_it_does_not_repeat_then_it_passes_and_is_still_shown(proje
     assert "second run. First: FAILED test_race" in project.merge("b", "--yes")
 
 
+@pytest.mark.guard
 def test_failure_when_only_its_leftovers_would_let_it_pass_then_it_fails(shop):
     shop.use(check="test ! -e x || test -e snapshot || { touch snapshot; exit 1; }")
     shop.add("a", {"x": "x\n"})

@@ -41,6 +41,7 @@ def test_pass_when_the_bases_tests_fail_on_it_then_they_are_named(cart, name, te
     assert check_as_json(check)["base_tests"]["failed"] == ["test_cart.py::test_two"]
 
 
+@pytest.mark.guard
 def test_changed_test_when_its_old_version_still_passes_then_it_needs_no_look(cart):
     cart.add("a", {"test_cart.py": TESTS.replace("[2, 3]", "[1, 4]")})
     check = cart.check("a").check

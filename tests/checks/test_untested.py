@@ -82,6 +82,7 @@ def test_search_skips_documents_comments_imports_generated_files_and_tests_in_so
     assert (list_marks(check), check.evidence.search.runs) == ([], 0)
 
 
+@pytest.mark.guard
 def test_search_counts_no_linter_as_a_test_and_builds_again_for_each_run(project, cart):
     project.save(project.work, {"lint.sh": "grep -q 30 refund.sh", "cart.sh": "vat=19\n"})
     cart.use(setup="cp cart.sh built", check="sh lint.sh && grep -q 20 built")

@@ -8,6 +8,7 @@ from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 
 
+@pytest.mark.guard
 def test_check_sees_uncommitted_work_merged_with_the_base_and_changes_nothing(project, shop):
     tree = shop.add("a", {"loose": "x\n", "staged": "x\n"})
     project.save(tree, {"committed": "x\n"})
@@ -26,6 +27,7 @@ def test_check_sees_uncommitted_work_merged_with_the_base_and_changes_nothing(pr
 
 
 @pytest.mark.parametrize("change", ["file", "base", "check", "setup", "left out"])
+@pytest.mark.guard
 def test_merge_when_the_tree_or_a_command_differs_then_it_checks_again(project, shop, change):
     tree = shop.add("a", {"loose": "x\n"})
     project.save(tree, {"committed": "x\n"})
@@ -41,6 +43,7 @@ def test_merge_when_the_tree_or_a_command_differs_then_it_checks_again(project, 
     assert len(shop.runs()) == 2
 
 
+@pytest.mark.guard
 def test_failure_is_blamed_on_the_agent_only_if_the_base_passes(project, shop):
     shop.add("a", {"broken": "test_tax\x1b]0;x\x07\n"})
     check, details = shop.check("a")
@@ -66,6 +69,7 @@ def test_conflict_is_no_failure_and_hides_none(project, shop):
 
 
 @pytest.mark.parametrize("setting", ["check", "setup", "teardown"])
+@pytest.mark.guard
 def test_command_that_the_user_did_not_approve_does_not_run(project, shop, tmp_path, setting):
     shop.add("a", {"x": "x\n"})
     project.git("config", f"sot-tui.{setting}", f"touch {tmp_path}/ran")
@@ -151,6 +155,7 @@ def test_output_when_there_is_a_setup_then_it_is_that_of_the_command_shown(proje
         assert check.summary == "FAILED test_tax"
 
 
+@pytest.mark.guard
 def test_work_when_it_deletes_a_test_then_it_has_not_passed(project, shop):
     project.save(project.work, {"test_tax.py": "def test_tax():\n    assert tax\n"})
     (shop.add("a", {}) / "test_tax.py").unlink()

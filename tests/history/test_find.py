@@ -73,6 +73,7 @@ def test_find_when_words_are_not_plain_then_they_are_found_as_typed(home, find, 
         assert [hit["file"] for hit in find(word)] == [str(path)], word
 
 
+@pytest.mark.guard
 def test_find_when_there_are_accounts_and_copies_then_each_comes_once_and_the_newest_first(home, find, monkeypatch):
     write_transcript(home, "claude", "/p", "idea", 1000, session="a")
     write_transcript(home, "codex", "/p", "idea", 3000, session="b")
@@ -89,6 +90,7 @@ def test_find_when_a_conversation_has_a_name_then_that_finds_it(home, find):
     assert [hit["role"] for hit in find("parser")] == ["name", "name"]
 
 
+@pytest.mark.guard
 def test_find_when_files_are_broken_or_foreign_then_the_rest_is_found_and_nothing_is_changed(home, find, run):
     good = write_transcript(home, "claude", "/p", "x")
     append(good, b'idea\0\xff\n["idea",' + b"[" * 100_000 + b"\n" + prompt("idea ~ \ud800").replace(b"~", b"\xff"))
@@ -139,6 +141,7 @@ def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_
             assert all(isinstance(text, str) for _, text in kind.events(record))
 
 
+@pytest.mark.guard
 def test_find_when_the_text_is_hostile_then_none_of_it_acts(home, run):
     write_transcript(home, "claude", "/p\n\x1b[2J", "idea \x1b]0;x\x07\u202e\nforged")
     said = run("find", "idea")

@@ -47,6 +47,7 @@ def repo(home):
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
+@pytest.mark.guard
 def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period_and_project(home, agent):
     for folder, days in (("/b", 0), ("/a", 0), ("/a", 2), ("/a", 3)):
         os.utime(write_transcript(home, agent, folder, f"task {folder}", NOON - days * DAY, answered=f"done {folder}"))
@@ -60,6 +61,7 @@ def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period
     assert (second.hit.text, second.files) == ("Second\nMailed", ())
 
 
+@pytest.mark.guard
 def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_listed(home):
     running, fork = write_transcript(home, "codex", "/a", "x", NOON), write_transcript(home, "claude", "/a", "x", NOON)
     running.write_text(running.read_text().partition("task_complete")[0])

@@ -53,6 +53,7 @@ def test_squash_when_work_goes_on_then_exactly_the_kept_commits_count_as_saved(p
     assert set(project.git("for-each-ref", "--format=%(refname:strip=2)").split()) == {"main", *kept}
 
 
+@pytest.mark.guard
 def test_squash_when_its_ref_is_taken_then_that_is_not_overwritten_and_the_branch_stays(project):
     tree, other = project.agent("a"), project.tip("main")
     project.git("update-ref", ref := f"refs/sot-tui/merged/wt/a/{project.tip('wt/a')}", other)

@@ -446,6 +446,7 @@ def test_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_c
 
 
 @pytest.mark.e2e
+@pytest.mark.guard
 def test_session_metadata_when_there_is_a_record_then_known_or_unavailable_and_nothing_touched(
     base: Path, store: SessionLabelStore
 ) -> None:
@@ -488,5 +489,6 @@ def test_session_metadata_when_there_is_a_record_then_known_or_unavailable_and_n
         ["--harness", "pi", "--session-id"],
     ],
 )
+@pytest.mark.guard
 def test_session_metadata_when_the_request_is_none_then_one_line_says_so(words: list[str]) -> None:
     assert metadata(*words) == (2, b'{"version":1,"status":"invalid_request"}\n', b"")

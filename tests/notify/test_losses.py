@@ -93,6 +93,7 @@ def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobod
     assert not os.path.exists(daemon.path)
 
 
+@pytest.mark.guard
 def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_event_is_pushed(
     short_tmp_path: Path,
 ) -> None:

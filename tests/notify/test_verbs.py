@@ -187,6 +187,7 @@ def test_notify_when_nobody_is_configured_then_it_says_so_and_reads_nothing() ->
         ([], {**STOP, "cwd": "a\nb"}, "invalid event"),
     ],
 )
+@pytest.mark.guard
 def test_notify_when_the_payload_is_unusable_then_a_fixed_sentence_and_a_good_end(
     words: list[str], said: object, sentence: str
 ) -> None:
@@ -208,6 +209,7 @@ def test_notify_when_the_push_fails_then_a_good_end_and_the_log_says_so(
     assert logged(short_tmp_path)[0]["reason"].endswith(" (send failed)")
 
 
+@pytest.mark.guard
 def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic: ScriptedNtfy) -> None:
     topic.script = [200, 403]
     assert notify("test", url=topic.url) == (0, "delivered: the server answered 200\n", "")
@@ -247,6 +249,7 @@ def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(
 # -- the daemon -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.guard
 def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(
     short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
@@ -307,6 +310,7 @@ def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_
         assert logged(short_tmp_path)[-1]["reason"] == f"root completion{reason}"
 
 
+@pytest.mark.guard
 def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_text_goes(
     short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
@@ -327,6 +331,7 @@ def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_te
     assert logged(short_tmp_path)[0]["composition_error"] == "helper canceled"
 
 
+@pytest.mark.guard
 def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     with serving(topic.url):
         env = {**os.environ, "STEWARD_NTFY_URL": topic.url}
@@ -335,6 +340,7 @@ def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(short_tmp_path
         assert (short_tmp_path / "run" / "steward" / "notifyd.sock").exists()
 
 
+@pytest.mark.guard
 def test_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
     ran = preloaded.run([COMMAND, "notifyd"], capture_output=True, timeout=60, check=False)
     assert (ran.returncode, ran.stderr) == (1, b"steward notifyd: no ntfy URL configured\n")

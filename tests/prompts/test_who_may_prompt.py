@@ -93,6 +93,7 @@ def test_channel_carries_no_prompt_inwards_and_none_of_another_session(machine, 
     assert not read_stored_prompts(machine)["queues"]
 
 
+@pytest.mark.guard
 def test_listener_that_does_not_hold_the_engines_lock_gets_no_prompt_to_the_plugin(machine):
     answer_socket_path(machine).parent.mkdir(parents=True, mode=0o700)
     with socket.socket(socket.AF_UNIX) as false_engine, closing(PluginSession(machine)) as session:

@@ -295,6 +295,7 @@ def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: C
 
 
 @pytest.mark.parametrize("words", [[], ["x"], ["stop", "more"], ["stop", "--agent", "vim"], ["--agent"]])
+@pytest.mark.guard
 def test_hook_when_its_words_are_wrong_then_its_code_is_not_the_one_that_holds_an_agent_up(
     box: CliSandbox, words: list[str]
 ) -> None:
@@ -551,6 +552,7 @@ def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: 
         assert topic.bodies[2:] == ["still"]
 
 
+@pytest.mark.guard
 def test_stop_when_nobody_is_pushed_to_then_it_says_so_and_stamps_all_the_same(hooked: CliSandbox) -> None:
     said = b"steward notify: no ntfy URL configured, skipping\n"
     assert run(hooked, "stop", None, "--notify") == (0, b"", said)
@@ -580,6 +582,7 @@ def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agent
     assert entry(agents)["state"] == "done"
 
 
+@pytest.mark.guard
 def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_other_agent_is_served(
     agents: CliSandbox,
 ) -> None:

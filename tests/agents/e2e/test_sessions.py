@@ -165,6 +165,7 @@ def test_session_when_it_asks_in_a_container_then_it_is_a_need_and_is_pushed_des
 
 
 @pytest.mark.parametrize(("typed", "state"), [("/model", "idle"), ("go on", "blocked")])
+@pytest.mark.guard
 def test_dialog_when_a_slash_command_opened_it_then_it_is_no_need(machine, process, typed, state):
     pid = process().pid
     machine.write(".claude/history.jsonl", {"sessionId": f"s{pid}", "display": typed, "timestamp": time.time() * 1e3})

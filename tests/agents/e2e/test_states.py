@@ -181,6 +181,7 @@ def test_context_when_a_shell_evaluates_it_then_a_folders_name_is_only_a_name(ma
     assert (ran.stdout, list(folder.iterdir())) == (f"{name}|{folder}", [])
 
 
+@pytest.mark.guard
 def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(machine):
     def pushed(*kinds):
         tasks = [{"id": kind, "type": kind, "status": "running"} for kind in kinds]

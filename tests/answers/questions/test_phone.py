@@ -116,6 +116,7 @@ def test_unknown_command_when_allowed_then_only_the_confirming_push_answers_even
     assert len(phone.pushes("npm publish")) == 2
 
 
+@pytest.mark.guard
 def test_one_tap_when_the_own_list_has_changed_since_the_push_then_it_allows_nothing(machine, phone, claude):
     config = machine.write("../config/sot/tui.toml", 'phone_allow = ["just test *"]')
     start_daemon(machine)

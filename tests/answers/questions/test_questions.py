@@ -137,6 +137,7 @@ def test_question_when_an_agent_is_named_like_the_person_then_it_is_not_asked_in
     assert "nobody is there" in pair[0].run("ask", "@operator", "ship it?").stderr
 
 
+@pytest.mark.guard
 def test_needs_when_an_asker_has_no_line_then_its_question_is_listed_though_read():
     asked = open_questions.convert_mailed_question_to_request(
         questions.AgentToAgentQuestion("0" * 8, "far", "me", "which?", (), since=1.0)

@@ -49,6 +49,7 @@ def test_select_when_the_session_is_in_its_pane_then_that_becomes_current(tmux, 
     ],
     ids=["command", "newline", "relative", "no socket", "gone", "closed pane", "reused pane"],
 )
+@pytest.mark.guard
 def test_select_when_pane_or_socket_is_wrong_then_nothing_moves(tmux, session, change, why):
     with pytest.raises(tmux_jump.TmuxError, match=why):
         tmux_jump.select_pane(session._replace(**change))

@@ -261,6 +261,7 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
         {"home": None},
     ],
 )
+@pytest.mark.guard
 def test_changes_when_one_is_not_understood_then_all_are_refused(said: object) -> None:
     with pytest.raises(json_values.JsonDecodingError):
         fleet_deltas.apply_fleet_delta(Fleet(), said)

@@ -131,6 +131,7 @@ def test_roster_when_it_reuses_views_and_states_then_they_equal_those_joined_ane
         assert all(reused.find(agent.id) is reused.find(agent.wire_key) is agent for agent in reused)
 
 
+@pytest.mark.guard
 def test_pin_when_the_conversation_that_had_it_closes_then_the_next_one_at_that_address_gets_it():
     earlier, later = (Session("claude", conversation, "/src/shop") for conversation in "ab")
     agents = {"web": Agent("web", "box")}

@@ -264,6 +264,7 @@ OUR_MARKUP = {"show.py", "status_lines.py", "radio_choice.py", "wording.py"}
 
 
 @pytest.mark.parametrize("path", sorted(SCREENS.rglob("*.py")), ids=lambda path: path.name)
+@pytest.mark.guard
 def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path) -> None:
     """One module makes content of text; a string handed to a widget is parsed as markup."""
     tree = ast.parse(path.read_text(encoding="utf-8"))

@@ -70,6 +70,7 @@ def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(wo
 
 
 @pytest.mark.parametrize("ends_by", ["keys are done", "time is up"])
+@pytest.mark.guard
 async def test_update_when_keys_come_first_then_requests_wait_and_run_once(monkeypatch, ends_by):
     now, keys, updates = [0.0], ["j"], asyncio.Queue()
     monkeypatch.setattr(key_queue, "monotonic", lambda: now[0])

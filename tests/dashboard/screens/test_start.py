@@ -94,6 +94,7 @@ def test_session_of_another_terminal_when_the_engine_is_slow_to_load_then_it_is_
         assert "No agents yet" not in pane.get_recent_text()
 
 
+@pytest.mark.guard
 async def test_frame_when_the_engine_has_not_started_then_says_that_it_is_loading(comm_home) -> None:
     connection = EngineConnection(put_entries(comm_home, early={"state": "idle"}), os.environ, readonly=True)
     app = SotApp(connection)

@@ -512,6 +512,7 @@ async def test_draft_when_two_windows_write_on_then_both_texts_are_kept_and_one_
     assert [draft.text for draft in two.list_unsent()] == ["one, edited by two"]
 
 
+@pytest.mark.guard
 async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unless_asked_twice() -> None:
     client = FakeClient(fleet())
     said: list[CommandOutcome] = []

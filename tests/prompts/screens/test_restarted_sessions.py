@@ -115,6 +115,7 @@ def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer
     assert [step(ASKING), step(ASKING._replace(door=BY_SIGNAL_FILE))] == [RESTART, ""]
 
 
+@pytest.mark.guard
 async def test_prompt_box_when_one_of_several_agents_predates_setup_then_it_is_named_before_sending():
     async with open_scene({}, (80, 24)) as one:
         await show(one, FIRST, SECOND._replace(door=BY_SIGNAL_FILE))

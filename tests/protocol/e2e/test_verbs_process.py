@@ -126,6 +126,7 @@ def test_join_when_the_holder_s_root_holds_a_line_break_then_its_note_is_one_lin
 # -- who does not listen ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.guard
 def test_poll_when_the_reader_goes_away_then_the_cursor_stays_and_nothing_is_said(joined: CliSandbox) -> None:
     joined.write_inbox(b'{"from":"b","msg":"%s"}\n' % (b"x" * 300_000))
     ours, theirs = os.pipe()
@@ -301,6 +302,7 @@ def test_command_when_on_windows_then_one_sentence_and_nothing_else(box: CliSand
     assert not box.comm.exists()
 
 
+@pytest.mark.guard
 def test_dashboard_when_there_is_no_terminal_then_it_says_what_else_there_is(box: CliSandbox) -> None:
     code, _, err = box.run(real=True)
     assert code == 2
@@ -401,6 +403,7 @@ def test_row_event_when_sent_by_a_daemon_then_it_shows_on_the_row(joined: CliSan
     assert "dialog" not in joined.read_registry()["agents"]["beta-box"]
 
 
+@pytest.mark.guard
 def test_verbs_when_run_by_an_agent_inside_an_agent_then_nothing_is_read_sent_or_stamped(joined: CliSandbox) -> None:
     joined.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     before = joined.read_registry()

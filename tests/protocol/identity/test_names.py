@@ -256,6 +256,7 @@ def test_status_when_an_older_client_left_its_keys_then_they_go_and_others_stay(
     assert alpha.read_registry()["agents"]["alpha-box"].keys() & old == {"colour"}
 
 
+@pytest.mark.guard
 def test_mail_when_an_older_join_left_it_and_the_comm_home_moved_then_a_namesake_does_not_get_it(machine, alpha):
     shutil.rmtree(machine.folder / "state/sot/tui/owners")
     assert alpha.run("leave")[0] == 0

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.wire import links
@@ -59,6 +60,7 @@ JSON = st.recursive(
 
 
 @given(JSON)
+@pytest.mark.guard
 def test_read_when_any_answer_comes_then_only_a_plain_ok_is_one(payload: object) -> None:
     """Never filed without a box's own ok: whatever stands beside an error, it is a refusal."""
     said = links.parse_link_response(payload)

@@ -106,6 +106,7 @@ def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: 
     assert box.run("install", "--steward", "--no-steward")[0] == 2
 
 
+@pytest.mark.guard
 def test_steward_when_the_search_path_has_another_then_it_is_not_put_before_that(
     box: CliSandbox, tmp_path: Path
 ) -> None:

@@ -20,6 +20,7 @@ def unit(box: CliSandbox) -> Path:
     return Path(box.env["XDG_CONFIG_HOME"], "systemd", "user", "sotd.service")
 
 
+@pytest.mark.guard
 def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_next(box: CliSandbox) -> None:
     path = unit(box)
     code, out, _ = box.run("service", "status")

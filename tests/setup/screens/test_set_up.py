@@ -132,6 +132,7 @@ async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_t
 
 
 @pytest.mark.parametrize("name", ["STEWARD_NTFY_DISABLED", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID"])
+@pytest.mark.guard
 def test_saved_topic_when_the_environment_decides_then_does_not_count(name, topic):
     settings.save_topic(get_current_comm_home(), os.environ, topic.url)
     assert settings.read_push_target(get_current_comm_home(), os.environ).url == topic.url

@@ -71,6 +71,7 @@ def put(box: CliSandbox, **entries: dict[str, object]) -> None:
 # -- list -------------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.guard
 def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_order(joined: CliSandbox) -> None:
     begun = time.time()
     put(
@@ -214,6 +215,7 @@ def test_explain_when_the_handle_is_not_listed_then_says_which_one_may_be_meant(
     )
 
 
+@pytest.mark.guard
 def test_explain_when_there_is_no_comm_home_then_fails_and_makes_none(box: CliSandbox) -> None:
     code, out, err = box.run("explain", "@x")
     assert (code, out) == (1, b"")
@@ -263,6 +265,7 @@ def levels(box: CliSandbox, code: int = 0) -> dict[str, tuple[str, str | None]]:
 
 @pytest.mark.parametrize("verb", ["doctor", "info"])
 @pytest.mark.parametrize("there", ["a comm home", "none"])
+@pytest.mark.guard
 def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: CliSandbox, verb: str, there: str) -> None:
     if there == "a comm home":
         box.join()
@@ -409,6 +412,7 @@ def heal(box: CliSandbox, what: str, code: int = 0, consent: str = "") -> None:
     assert levels(box).get(what) != found[what]
 
 
+@pytest.mark.guard
 def test_doctor_when_variables_and_settings_make_no_sense_then_each_is_named(joined: CliSandbox) -> None:
     joined.env |= {"COMM_LIVE_SECS": "soon", "SOT_INBOX_READ_WAIT_SECS": "-1"}
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
@@ -559,6 +563,7 @@ def test_info_when_asked_then_every_path_and_value_with_its_source(joined: CliSa
 
 
 @pytest.mark.parametrize("verb", ["doctor", "info"])
+@pytest.mark.guard
 def test_look_when_paths_and_variables_are_hostile_then_each_is_one_visible_line(box: CliSandbox, verb: str) -> None:
     odd = f"{box.comm}\x1b]0;x\x07\n\u202e"
     box.env |= {"SOT_COMM_HOME": odd, "SOT_SELF_HOST": "b\x1b[2J", "EDITOR": "\x9b31m", "COMM_LIVE_SECS": "\x1b"}
@@ -612,6 +617,7 @@ def hostile(box: CliSandbox) -> None:
     box.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
 
 
+@pytest.mark.guard
 def test_commands_when_the_registry_holds_hostile_text_then_the_json_is_strict_and_inert(joined: CliSandbox) -> None:
     hostile(joined)
     found = asked(joined, "list")
@@ -626,6 +632,7 @@ def test_commands_when_the_registry_holds_hostile_text_then_the_json_is_strict_a
         assert not set(text) & {"\x7f", "\x9b", "\u202e", "\u202c"}
 
 
+@pytest.mark.guard
 def test_explain_when_a_fact_is_hostile_then_even_a_pipe_gets_one_visible_line_for_it(joined: CliSandbox) -> None:
     hostile(joined)
     code, out, _ = joined.run("explain", "@odd-box")

@@ -48,6 +48,7 @@ def test_join_when_the_address_differs_only_in_case_then_it_gets_an_inbox_of_its
     assert "as @Api-box " in run_in("work/Api", "join")[1]
 
 
+@pytest.mark.guard
 def test_start_when_the_address_differs_only_in_case_then_it_is_skipped_or_refused(run_in, comm_home):
     ignore_case(comm_home)
     run_in("work/Api", "join")

@@ -62,6 +62,7 @@ def test_self_test_when_the_guard_is_open_and_a_session_is_listed_twice_then_bot
     assert "listed as 2 agents" in findings["listed once"]["fact"]
 
 
+@pytest.mark.guard
 def test_self_test_when_the_daemon_fails_then_the_error_names_no_home_and_no_secret(self_test, monkeypatch):
     monkeypatch.setenv("ANTHROPIC_API_KEY", "sk-secret")
     error = f"'{Path.home()}/lib', os.environ['HOME'], os.environ.get('ANTHROPIC_API_KEY')"

@@ -62,6 +62,7 @@ def test_editor_when_named_from_home_then_it_is_found(tmp_path, monkeypatch):
     assert editor.split_editor_command("$HOME/ed '$HOME'") == ["/my home/ed", "$HOME"]
 
 
+@pytest.mark.guard
 def test_hosts_when_spelled_another_way_then_they_are_read_or_the_cause_is_named():
     for name in ("capital", "quoted-true"):
         assert topology.read_topology({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == (

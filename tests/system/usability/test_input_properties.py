@@ -31,6 +31,7 @@ def test_words_when_after_two_dashes_or_within_text_then_none_is_changed(words):
 
 
 @given_few_or_many(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)
+@pytest.mark.guard
 def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text, words):
     assert user_input.split_shell_command(shlex.join(words), {"a": "no"}) == words
     expected = found = None
@@ -69,6 +70,7 @@ def test_handle_when_typed_exactly_then_no_other_is_chosen(known):
 
 
 @pytest.mark.parametrize("verb", facts.StatusSubcommand)
+@pytest.mark.guard
 def test_entry_when_any_verb_writes_it_then_every_text_is_bounded(verb):
     entry = facts.apply_status_to_registry_entry({"note": "x" * 9999}, verb, "y" * 9999, "", "now")
     assert max(len(str(value)) for value in entry.values()) <= facts.TEXT_LIMIT
@@ -78,6 +80,7 @@ ANY = st.sampled_from([0.5, -1, float("nan"), 10**400, None, [], "x", "\ud83d", 
 
 
 @given_few_or_many(st.lists(st.tuples(st.just(1) | ANY, st.sampled_from("orix"), ANY), max_size=3), few=60, many=3000)
+@pytest.mark.guard
 def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
     try:
         cast = asciicast.parse_asciicast("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())

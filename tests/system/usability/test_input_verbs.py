@@ -59,6 +59,7 @@ def test_text_when_options_may_follow_it_then_it_may_still_start_with_a_dash(ver
     assert "put -- before text" in options.parse_args(["--force"], usage).error
 
 
+@pytest.mark.guard
 def test_value_when_it_is_left_out_then_the_next_option_is_not_taken_for_it():
     known = {"--message": True, "--into": True}
     assert options.parse_args_with_option_table(["--message", "--into=dev"], known).error == "--message needs a value"
@@ -72,6 +73,7 @@ def test_verb_when_given_each_option_of_its_usage_then_help_is_still_found(verb,
         assert capfd.readouterr().out == usage
 
 
+@pytest.mark.guard
 def test_file_when_its_encoding_is_certain_then_it_is_read_else_refused(box):
     assert box.run("send", "@beta-box", f"--file={FILES}/utf16.md")[0] == 0
     assert box.run("send", "--file=~/utf16.md", "@beta-box", env=box.env | {"HOME": str(FILES)})[0] == 0
@@ -92,6 +94,7 @@ def test_handle_when_spelled_another_way_then_every_verb_finds_it(box, spelled):
     assert list(box.read_registry()["agents"]) == ["alpha-box"]
 
 
+@pytest.mark.guard
 def test_handle_when_two_differ_only_in_case_then_neither_is_taken_for_the_other(box):
     assert b"only in letter case" in box.run("join", "Beta-box")[2]
     assert b"could be @Beta-box or @beta-box" in box.run("send", "@BETA-box", "hi")[2]
@@ -100,6 +103,7 @@ def test_handle_when_two_differ_only_in_case_then_neither_is_taken_for_the_other
     assert (box.read_registry()["agents"]["beta-box"]["root"], sent(box)) == ("/elsewhere", [])
 
 
+@pytest.mark.guard
 def test_handle_when_another_machine_may_have_that_spelling_then_it_is_not_delivered_here(box):
     box.run("join", "api")
     (box.work / "hosts.toml").write_text('hub = "box"\n[host.box]\ndaemon = true\n')
@@ -124,6 +128,7 @@ def test_hooks_when_turned_off_by_another_word_then_they_do_nothing(box):
     assert box.read_registry() == before
 
 
+@pytest.mark.guard
 def test_sotd_comm_when_given_a_scripts_name_then_it_answers_as_the_script(capfd):
     for script, verb in SCRIPTS.items():
         for word in ("--help", "--nosuch"):

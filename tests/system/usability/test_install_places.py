@@ -50,6 +50,7 @@ def install_in(monkeypatch):
 
 
 @pytest.mark.parametrize("cache", [".cache/uv", "Library/Caches/pipx", "tagged"])
+@pytest.mark.guard
 def test_install_when_run_from_a_cache_then_nothing_is_written(run, install_in, cache):
     write("tagged/CACHEDIR.TAG")
     install_in(f"{cache}/env")
@@ -61,6 +62,7 @@ def test_install_when_run_from_a_cache_then_nothing_is_written(run, install_in, 
     assert "runs from the cache" in run("doctor")[1]
 
 
+@pytest.mark.guard
 def test_hooks_when_installed_from_an_activated_environment_then_they_hold_under_any_path(run, install_in, monkeypatch):
     write("env/CACHEDIR.TAG")
     write("env/pyvenv.cfg")
@@ -129,6 +131,7 @@ def test_hooks_when_there_is_a_second_account_then_every_command_covers_it(run):
     assert (settings.read_text(), settings.with_name("skills").exists()) == ("{}", False)
 
 
+@pytest.mark.guard
 def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted(run, monkeypatch):
     write(".local/bin/claude")
 
@@ -153,6 +156,7 @@ def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted
     assert (start("early"), start("late")) == (True, False)
 
 
+@pytest.mark.guard
 def test_sandbox_when_it_blocks_messages_then_the_remedy_is_named(run, monkeypatch):
     step = "hooks install --sandbox"
     assert step in run("hooks install --agent codex")[1]

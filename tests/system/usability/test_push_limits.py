@@ -67,6 +67,7 @@ def test_push_when_https_goes_through_a_proxy_then_that_sees_neither_topic_nor_t
         ("a", "*", True),
     ],
 )
+@pytest.mark.guard
 def test_proxy_when_a_host_is_exempt_then_none(host, exempt, direct):
     assert (
         sender.find_proxy_for_url(urlsplit(f"https://{host}/t"), {"ALL_PROXY": "p:1", "no_proxy": exempt}) is None

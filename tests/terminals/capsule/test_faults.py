@@ -173,6 +173,7 @@ def test_capsule_when_the_agent_does_not_read_then_it_takes_no_core_for_what_wai
     assert _jiffies(row.pids[0]) - taken < 10
 
 
+@pytest.mark.guard
 def test_folder_when_it_is_removed_under_a_run_then_the_capsule_still_ends_with_its_agent(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "read line; exit 0")
     shutil.rmtree(row.folder)

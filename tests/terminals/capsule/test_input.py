@@ -73,6 +73,7 @@ def test_keys_when_the_agent_has_set_modes_then_they_are_sent_by_them(row: Capsu
     reader.got(b"\x00\xff raw")
 
 
+@pytest.mark.guard
 def test_query_when_the_agent_asks_then_its_terminal_answers(row: CapsuleRow) -> None:
     reader = Reader(row, r"\x1b[c\x1b[6n")
     reader.got(b"\x1b[?62;22c\x1b[1;1R")
@@ -182,6 +183,7 @@ def test_keys_when_they_are_none_then_they_are_refused_and_nothing_is_typed(row:
 # -- a paste in parts ------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.guard
 def test_paste_when_it_comes_in_parts_then_it_is_one_paste_and_nothing_is_typed_into_it(row: CapsuleRow) -> None:
     reader = Reader(row, r"\x1b[?2004h")
     other = row.connect()
@@ -196,6 +198,7 @@ def test_paste_when_it_comes_in_parts_then_it_is_one_paste_and_nothing_is_typed_
 
 
 @pytest.mark.parametrize("how", ["dropped", "gone"])
+@pytest.mark.guard
 def test_paste_when_it_is_given_up_then_it_is_ended_before_anything_else_is_typed(row: CapsuleRow, how: str) -> None:
     reader = Reader(row, r"\x1b[?2004h")
     other = row.connect()

@@ -41,6 +41,7 @@ def shell(row: CapsuleRow) -> CapsuleConnection:
 # -- who may speak, and of what ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.guard
 def test_hello_when_the_version_is_another_then_it_is_told_and_the_status_is_still_answered(row: CapsuleRow) -> None:
     shell(row)
     wire = row.connect(greet=False)
@@ -52,6 +53,7 @@ def test_hello_when_the_version_is_another_then_it_is_told_and_the_status_is_sti
     assert wire.status()["lane"] == 1
 
 
+@pytest.mark.guard
 def test_request_when_it_is_unknown_then_it_is_refused_and_the_lane_goes_on(row: CapsuleRow) -> None:
     wire = shell(row)
     assert wire.ask("dance")["code"] == "unknown_op"
@@ -81,6 +83,7 @@ def test_line_when_it_is_no_request_then_its_viewer_is_dropped_alone(row: Capsul
     assert wire.status()["phase"] == "ready"
 
 
+@pytest.mark.guard
 def test_viewers_when_they_send_anything_at_all_then_the_agent_never_notices(row: CapsuleRow) -> None:
     """Hostile bytes: cut, mixed, huge, binary, half requests, a connection that is gone before it is answered."""
     wire = shell(row)
@@ -204,6 +207,7 @@ def test_viewer_when_it_does_not_ask_again_then_it_is_told_no_more(row: CapsuleR
         viewer.next()
 
 
+@pytest.mark.guard
 def test_viewers_when_there_are_too_many_then_the_next_is_dropped_and_the_others_go_on(row: CapsuleRow) -> None:
     wire = shell(row)
     for _ in range(capsule_server.VIEWERS_LIMIT - 1):
@@ -261,6 +265,7 @@ def resident(pid: int) -> int:
     raise AssertionError("no such process")
 
 
+@pytest.mark.guard
 def test_viewer_when_it_vanishes_amid_everything_then_nothing_is_left_of_it(row: CapsuleRow) -> None:
     wire = shell(row)
     before = descriptors(row.pids[0])
@@ -332,6 +337,7 @@ while True:
 """
 
 
+@pytest.mark.guard
 async def test_client_when_it_types_then_it_is_told_what_was_taken(row: CapsuleRow) -> None:
     shell(row)
     async with lane_to(row) as lane:

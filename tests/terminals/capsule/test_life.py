@@ -248,6 +248,7 @@ def test_start_when_the_rows_folder_is_a_file_then_it_is_refused(row: CapsuleRow
     assert "cannot be used" in up.line
 
 
+@pytest.mark.guard
 def test_start_when_something_else_lies_where_the_socket_belongs_then_it_is_refused(row: CapsuleRow) -> None:
     row.folder.mkdir(parents=True)
     Path(row.socket_path).write_text("a person's")
@@ -341,6 +342,7 @@ def test_end_when_the_agent_is_stopped_then_it_is_woken_to_hear_it(row: CapsuleR
     assert row.wait_for_end().signal == signal.SIGHUP
 
 
+@pytest.mark.guard
 def test_capsule_when_it_is_told_to_stop_then_its_agent_is_ended_and_that_is_on_disk(row: CapsuleRow) -> None:
     wire = row.start_and_connect("cat")
     wire.status()

@@ -37,6 +37,7 @@ def _type_on(wire: CapsuleConnection, text: str, seen: dict[str, Any]) -> dict[s
     return wire.ask("type", data_b64=data, revision=seen["revision"], inputs=seen["inputs"])
 
 
+@pytest.mark.guard
 def test_type_when_the_screen_is_as_it_was_seen_then_it_is_typed_and_is_no_person_s(row: CapsuleRow) -> None:
     wire = _up(row)
     seen = wire.ask("snapshot", since=-1)
@@ -47,6 +48,7 @@ def test_type_when_the_screen_is_as_it_was_seen_then_it_is_typed_and_is_no_perso
     assert (after["inputs"], after["person_s"]) == (seen["inputs"], None)
 
 
+@pytest.mark.guard
 def test_type_when_the_screen_is_another_one_then_nothing_is_typed(row: CapsuleRow) -> None:
     wire = _up(row)
     seen = wire.ask("snapshot", since=-1)

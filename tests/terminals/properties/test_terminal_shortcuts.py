@@ -86,6 +86,7 @@ def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_
             assert short.get_screen_snapshot(now)[:-1] == long.snapshot(now)[:-1], seed
 
 
+@pytest.mark.guard
 def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():
     emulation = QueuedEmulator(80, 24)
     assert emulation.try_to_defer_output(b"x" * BATCH_BYTES, 0)

@@ -152,6 +152,7 @@ async def test_create_when_refused_then_the_daemon_says_why_and_nothing_is_made(
         assert (last.what, last.text, last.good) == (EventTopic.ROW, done.sentence, False)
 
 
+@pytest.mark.guard
 async def test_create_when_refused_then_the_cause_needs_no_sentence(comm_home: Path) -> None:
     script = "git init -q shop; cd shop; git -c user.name=a -c user.email=a@b commit -q --allow-empty -m a"
     await asyncio.to_thread(subprocess.check_call, ["sh", "-ec", f"{script}; git branch wt/go"], cwd=comm_home.parent)

@@ -122,6 +122,7 @@ async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
         assert refused == TerminalRequestRefused("unknown_workspace", "unknown workspace: nobody")
 
 
+@pytest.mark.guard
 async def test_create_when_something_speaks_against_it_then_nothing_changes(
     start_row_manager: RowManagerFactory, project: Path, comm_home: Path
 ) -> None:

@@ -170,6 +170,7 @@ async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the
         assert (typed(one, "a"), one.lines.selected_key) == ("F12^]F9", "row:b")
 
 
+@pytest.mark.guard
 def test_own_key_when_it_is_set_for_both_jobs_then_it_leaves_and_that_is_said():
     keys, fault = keys_of(leave_key="F9")
     assert (keys.leave_key, keys.next_need_key) == (KeyPress("f9"), None)
@@ -177,6 +178,7 @@ def test_own_key_when_it_is_set_for_both_jobs_then_it_leaves_and_that_is_said():
 
 
 @pytest.mark.parametrize("said", ["q", "enter", "hyper+x", "ctrl+nosuch", "f99"])
+@pytest.mark.guard
 def test_own_key_when_it_is_text_or_no_key_then_the_default_stays_with_a_word(said):
     keys, fault = keys_of(leave_key=said)
     assert keys.leave_key == KeyPress("f12")

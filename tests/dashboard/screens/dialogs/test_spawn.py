@@ -500,6 +500,7 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
         (StartAgentForm("/a", "command", command="vi 'a b'"), CreateRow("", "/a", "none", command=("vi", "a b"))),
     ],
 )
+@pytest.mark.guard
 def test_form_when_whole_then_asks_for_what_its_agent_has(filled: StartAgentForm, wish: CreateRow) -> None:
     assert filled.build_request(FolderSuggestions()) == wish
 

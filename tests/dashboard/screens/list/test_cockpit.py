@@ -309,6 +309,7 @@ async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
 
 
 @given(st.integers(0, 4), st.integers(0, 6), st.integers(1, 6), st.integers(3, 14))
+@pytest.mark.guard
 def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working, quiet, height):
     lines = [
         AgentListRow(ListRowKind.LINE, part, f"{part}{at}")

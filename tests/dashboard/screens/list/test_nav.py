@@ -231,6 +231,7 @@ async def test_empty_fleet_when_the_name_is_not_found_then_its_commands_are_show
     [b"", b"{", b'{"agents": []}', b"{} {}", b"not json", None],
     ids=["empty", "truncated", "no-object", "two-documents", "garbage", "missing"],
 )
+@pytest.mark.guard
 async def test_registry_when_it_cannot_be_read_then_says_so_and_keeps_the_last_good_picture(
     comm_home: Path, damage: bytes | None
 ) -> None:
@@ -295,6 +296,7 @@ async def test_registry_when_unreadable_from_the_start_then_nobody_joins_and_not
         assert path.read_bytes() == b""
 
 
+@pytest.mark.guard
 async def test_protocol_version_when_it_is_another_then_is_said_loudly(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     path = comm_home / "registry.json"
@@ -303,6 +305,7 @@ async def test_protocol_version_when_it_is_another_then_is_said_loudly(comm_home
         await opened.until(lambda: "protocol version 2" in opened.widget_text("#registry-banner"))
 
 
+@pytest.mark.guard
 async def test_duty_when_it_fails_then_is_told_and_comes_back(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home) as opened:

@@ -133,6 +133,7 @@ def test_transcript_when_opened_at_a_line_then_its_word_is_in_sight(path, monkey
     )
 
 
+@pytest.mark.guard
 def test_text_when_hostile_then_it_is_shown_and_cannot_act(path):
     text = (
         "\x1b]52;c;eA==\a \x9b2J [b]bold[/b] &#x202e; &#27; Vec<T> [here](https://a.example/\x1b) "

@@ -43,6 +43,7 @@ def both_ways(log):
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
+@pytest.mark.guard
 def test_recorded_log_when_read_then_it_has_prompts_calls_mail_and_answers(tmp_path, agent):
     path = write_transcript(tmp_path, agent, "/p", "first", second="second", answered="done", mailed="hello")
     said, _ = story(logs.open_transcript(agent, str(path), ""))

@@ -118,6 +118,7 @@ async def test_history_preview_when_it_starts_at_a_line_then_it_opens_there(log)
         assert "question 150." in link.text
 
 
+@pytest.mark.guard
 async def test_log_when_it_grows_is_replaced_or_vanishes_then_the_view_follows(log):
     async with linked(log) as link:
         await link.do()
@@ -165,6 +166,7 @@ async def test_opencode_answer_when_it_is_still_being_written_then_it_is_updated
         (ConversationPage(fault="atlas is not connected"), "atlas is not connected"),
     ],
 )
+@pytest.mark.guard
 async def test_reply_when_it_is_no_usable_page_then_the_view_says_so_and_stops_asking(log, reply, shown):
     async with linked(log) as link:
         link.reply = reply
