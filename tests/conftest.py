@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.support.suites import is_slow
+from tests.support.suites import has_only_slow_tests, is_slow
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -58,6 +58,13 @@ def _find_memory_folder():
 _MEMORY_FOLDER = _find_memory_folder()
 _GC_THRESHOLDS = (3_000_000, 2, 2)
 gc.set_threshold(*_GC_THRESHOLDS)
+
+
+def pytest_ignore_collect(collection_path, config):
+    """Save each worker of `make test` the seconds that it would spend on importing slow tests."""
+    if config.option.markexpr.startswith("not slow and") and collection_path.match("test_*.py"):
+        return has_only_slow_tests(collection_path) or None
+    return None
 
 
 def pytest_itemcollected(item):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.suites import ENTRIES, ROOT, is_slow
+from tests.support.suites import ENTRIES, ROOT, has_only_slow_tests, is_slow
 
 
 def test_entries_when_looked_up_then_each_exists():
@@ -26,3 +26,8 @@ def test_entries_when_looked_up_then_each_exists():
 )
 def test_choice_when_entries_overlap_then_the_most_specific_decides(test_id, markers, expected):
     assert is_slow(test_id, markers, {"big": True, "big/small.py": False, "big/small.py::long": True}) is expected
+
+
+def test_file_when_it_has_a_journey_or_a_guard_then_it_is_collected():
+    names = ("test_day_terminal.py", "test_undo_guards.py", "test_own_code.py")
+    assert [has_only_slow_tests(ROOT / "tests/merging" / name) for name in names] == [False, False, True]
