@@ -120,6 +120,7 @@ def test_answer_when_the_terminal_was_first_then_it_reaches_no_dialog(machine, c
     assert following.result() == SILENT  # no hook outlives its session
 
 
+@pytest.mark.slow
 def test_request_when_the_engine_is_killed_then_the_next_has_it_under_the_same_id(machine, waiting):
     hook, name = waiting
     machine.daemon.kill()
@@ -221,6 +222,7 @@ def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
     until(lambda: "too late" in machine.run_engine_command("answer_need", id=shown["id"], numbers=[1])["sentence"])
 
 
+@pytest.mark.slow
 def test_one_conversation_in_two_processes_has_each_request_once(machine, claude):
     machine.start()
     twin = ScriptedClaude(machine)

@@ -107,6 +107,7 @@ def test_git_when_it_hangs_then_nothing_is_guessed(repo, gh):
     assert (facts.notes, facts.files, facts.clean) == (("changes not known: git took too long",), None, None)
 
 
+@pytest.mark.slow
 def test_last_look_when_work_goes_on_then_only_the_agents_new_lines_are_shown(repo):
     (repo / "new.py").write_text("one\n")
     assert (
@@ -226,6 +227,7 @@ def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_
     assert found.snapshot.tree == git(repo, "write-tree")
 
 
+@pytest.mark.slow
 def test_snapshot_when_the_agent_commits_while_the_base_is_looked_up_then_it_is_outdated(repo, monkeypatch):
     add_base_branch_and_status_notes = checkout.add_base_branch_and_status_notes
 

@@ -67,6 +67,7 @@ async def test_pass_when_tasks_are_accepted_then_that_survives_a_restart_and_lap
         assert list_accepted(opened) == []
 
 
+@pytest.mark.slow
 async def test_comment_when_lines_are_added_above_it_then_it_is_sent_with_its_new_number(comm_home, repo):
     changed = CODE.replace("= 20\n", "= twenty()\n")
     commit(repo, cart=changed)

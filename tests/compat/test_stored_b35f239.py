@@ -2,6 +2,8 @@
 
 import subprocess
 
+import pytest
+
 from tests.compat.packed_home import wait_for_agent, wait_for_fleet_field
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import read_agent_start
@@ -68,6 +70,7 @@ def test_search_when_it_uses_the_stored_index_then_it_finds_both_agents(shop):
         assert [hit["session_id"] for hit in document(f"find {word}", "shop")["hits"]] == [shop.ids["sessions"][handle]]
 
 
+@pytest.mark.slow
 def test_setup_when_it_is_removed_then_only_the_users_own_files_stay(shop):
     ours = [shop.home / name for name in (".claude/skills/sot-tui", ".codex/hooks.json", ".sot-comm/bin")]
     assert all(path.exists() for path in ours)

@@ -91,6 +91,7 @@ def breaks(released, current):
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
+@pytest.mark.slow
 def test_protocol_when_compared_with_a_release_then_only_additions_differ(release):
     assert breaks(json.loads(release.read_text()), protocol()) == []
 

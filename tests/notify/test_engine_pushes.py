@@ -14,6 +14,8 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import pytest
+
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
@@ -34,8 +36,6 @@ from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
-
-    import pytest
 
     from tests.notify.ntfy import ScriptedNtfy
 
@@ -195,6 +195,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
     assert not list_open_files_below(kept)
 
 
+@pytest.mark.slow
 async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_ends(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
@@ -217,6 +218,7 @@ async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_
         daemon.kill()
 
 
+@pytest.mark.slow
 async def test_engine_when_it_ends_then_what_it_accepted_is_delivered_and_a_notifyd_can_begin(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
@@ -232,6 +234,7 @@ async def test_engine_when_it_ends_then_what_it_accepted_is_delivered_and_a_noti
     assert await asyncio.to_thread(daemon.end) == 0
 
 
+@pytest.mark.slow
 async def test_duty_when_its_folder_is_open_to_all_then_a_fault_that_heals(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
@@ -405,6 +408,7 @@ async def test_book_when_it_cannot_be_used_then_a_fault_nothing_is_sent_and_it_s
     assert topic.requests == []
 
 
+@pytest.mark.slow
 async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
@@ -482,6 +486,7 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
         await until_said(one, "“T” was pushed (mail to the operator)")
 
 
+@pytest.mark.slow
 async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_nothing_twice(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:

@@ -236,6 +236,7 @@ def test_line_when_its_length_is_around_the_limit_then_one_byte_decides() -> Non
 
 
 @pytest.mark.parametrize("data", [b"\xef\xbb\xbf" + REFERENCE, REFERENCE.replace(b"user", b"\xed\xa0\x80"), b"\xff\n"])
+@pytest.mark.slow
 def test_line_when_no_utf8_or_a_mark_then_rejected(data: bytes) -> None:
     """NFR-10: bytes that do not decode as UTF-8 are rejected."""
     refused(data)

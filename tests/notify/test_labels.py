@@ -331,6 +331,7 @@ def pushes(base: Path, tmp_path: Path) -> Pushes:
     return Pushes(base, tmp_path, ANSWERING.replace("REQUESTS", repr(str(tmp_path / "requests"))))
 
 
+@pytest.mark.slow
 def test_session_when_nine_exchanges_succeed_then_a_name_is_asked_for_at_one_five_and_nine(pushes: Pushes) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     titles = [pushes.tell(turn(number))[0] for number in range(1, 10)]

@@ -211,6 +211,7 @@ def hook(topic: ScriptedNtfy) -> None:
     )
 
 
+@pytest.mark.slow
 def test_hook_when_it_delivers_by_itself_in_quiet_hours_then_held_and_the_next_one_after_them_tells(
     topic: ScriptedNtfy,
 ) -> None:

@@ -391,6 +391,7 @@ def test_claim_when_nobody_could_compose_but_the_push_went_then_it_stays(short_t
     assert [notice.body for notice in served.sent] == ["assistant"]
 
 
+@pytest.mark.slow
 def test_clients_when_two_hundred_come_at_once_then_each_is_answered_and_each_push_goes_once(daemon: Daemon) -> None:
     answers: list[bytes] = []
 

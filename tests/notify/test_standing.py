@@ -58,6 +58,7 @@ def findings(**more: str) -> dict[str, tuple[str, str]]:
     return {one["what"]: (one["level"], one["fact"]) for one in found if one["what"] in {"pushes", "quiet hours"}}
 
 
+@pytest.mark.slow
 def test_notifier_when_nothing_is_configured_then_said_so_and_well() -> None:
     found = info()
     assert found == {
@@ -186,6 +187,7 @@ def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: ScriptedN
     assert [one.outcome for one in decisions()] == [PushOutcome.REHEARSED]
 
 
+@pytest.mark.slow
 def test_test_when_it_went_out_then_it_is_the_last_push(topic: ScriptedNtfy) -> None:
     assert ran("notify", "test", STEWARD_NTFY_URL=topic.url) == "delivered: the server answered 200\n"
     last = info()["last"]

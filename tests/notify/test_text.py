@@ -35,6 +35,7 @@ def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
 
 
 @given(st.text(), st.text(), st.integers(0, 40))
+@pytest.mark.slow
 def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, assistant: str, limit: int) -> None:
     """NFR-17: long text is cut from the front, between characters."""
     kept = text.trim_user_and_assistant_text_to_fit(user * 200, assistant * 300)

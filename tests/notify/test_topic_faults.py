@@ -211,6 +211,7 @@ def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_t
     assert clock.slept == [5.0]
 
 
+@pytest.mark.slow
 def test_send_when_held_for_most_of_its_time_then_what_is_left_bounds_its_attempts(
     topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -53,6 +53,7 @@ def test_poll_when_a_script_runs_it_or_all_is_asked_for_then_it_prints_everythin
     assert (box.run("poll")[1], read(box), len(everything) > 40_000) == (everything, 2, True)
 
 
+@pytest.mark.slow
 def test_poll_when_a_custom_agent_is_above_it_then_it_gets_a_page(box):
     mail(box, "a" * 9000, "b" * 9000)
     agent, table = Path.home() / "helper", Path(box.env["XDG_CONFIG_HOME"], "sot/agents/helper.toml")

@@ -103,6 +103,7 @@ def test_setup_when_one_agents_settings_are_unusable_then_the_others_are_set_up(
 
 
 @pytest.mark.parametrize("update", [("setup", "--yes"), ("hooks", "install")])
+@pytest.mark.slow
 def test_plugin_when_another_install_wrote_it_then_doctor_warns_until_it_is_updated(box, update):
     (Path.home() / "sot-tui").symlink_to(COMMAND)
     box.run("setup", "--yes", env={**box.env, "PATH": f"{Path.home()}:{box.env['PATH']}"})

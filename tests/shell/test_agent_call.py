@@ -21,12 +21,14 @@ WRAPPED = (
 )
 
 
+@pytest.mark.slow
 def test_alias_adds_its_arguments_and_yields_to_a_chosen_mode(user):
     user.set_start_up("alias claude='claude --model opus --dangerously-skip-permissions'")
     assert user.start()[0].startswith("--model opus --dangerously-skip-permissions --session-id")
     assert user.start(arguments=("--permission-mode", "plan"))[0].startswith("--model opus --permission-mode plan --")
 
 
+@pytest.mark.slow
 def test_function_chooses_the_account_unless_the_user_names_one(user):
     user.set_start_up(*BY_FOLDER)
     assert not user.ask().call.script
@@ -34,6 +36,7 @@ def test_function_chooses_the_account_unless_the_user_names_one(user):
     assert "CLAUDE_CONFIG_DIR" not in user.start(account="default")[1]
 
 
+@pytest.mark.slow
 def test_function_with_a_wrapper_runs_in_the_shell(user):
     user.write_program("bin/jail", 'JAILED=yes$JAILED exec "$@"')
     user.set_start_up(*WRAPPED)
@@ -67,6 +70,7 @@ def test_function_with_a_wrapper_runs_in_the_shell(user):
         ("alias claude='docker run image'", "", True, True),
     ],
 )
+@pytest.mark.slow
 def test_definition_is_reduced_to_variables_and_arguments_only_if_that_is_all(
     user, definition, program, is_wrapped, needs_shell
 ):

@@ -34,6 +34,7 @@ def test_worktree_gets_the_direnv_of_its_project_but_runs_its_own_code(user):
     assert run(user, tree, "echo $DATABASE $ROOT") == f"shop {tree}"
 
 
+@pytest.mark.slow
 def test_what_the_user_set_by_hand_wins_over_start_up_files(user):
     user.set_start_up(f"echo Welcome; export A=file B=file PATH={user.home}/shims:$PATH")
     by_hand = {"A": "hand", "PATH": f"/mine:{user.home}/shims:{user.environ['PATH']}"}

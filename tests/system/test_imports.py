@@ -105,6 +105,7 @@ def test_capsule_when_loaded_then_it_holds_nothing_of_the_engine_or_the_screens(
 
 
 @pytest.mark.parametrize("verb", _verbs())
+@pytest.mark.slow
 def test_verb_when_run_through_the_door_then_the_whole_run_stays_light(verb: str, comm_home: Path) -> None:
     """The door, the verb, and what both import while they work; without arguments, which is how most are called."""
     code = "import sys; sys.path.insert(0, sys.argv.pop(1)); from sot_tui.cli import main; sys.exit(main())"

@@ -29,5 +29,5 @@ def test_choice_when_entries_overlap_then_the_most_specific_decides(test_id, mar
 
 
 def test_file_when_it_has_a_journey_or_a_guard_then_it_is_collected():
-    names = ("test_day_terminal.py", "test_undo_guards.py", "test_own_code.py")
-    assert [has_only_slow_tests(ROOT / "tests/merging" / name) for name in names] == [False, False, True]
+    names = ("merging/test_day_terminal.py", "checks/test_result_guards.py", "merging/test_merge_model.py")
+    assert [has_only_slow_tests(ROOT / "tests" / name) for name in names] == [False, False, True]

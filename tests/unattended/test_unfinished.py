@@ -80,6 +80,7 @@ def test_deleted_or_switched_off_test_is_found(tmp_path, write_tree, change):
         {"conftest.py": "import pytest\n"},
     ],
 )
+@pytest.mark.slow
 def test_edited_moved_or_added_test_is_not_lost(tmp_path, write_tree, change):
     assert find_lost_tests(str(tmp_path), write_tree(BEFORE), write_tree(change)) == ()
 

@@ -48,6 +48,7 @@ def test_recorded_base_when_branches_change_then_it_is_followed(shop, later, bas
         ("git switch v2; git worktree add ../fix main", ""),
     ],
 )
+@pytest.mark.slow
 def test_hand_made_worktree_when_the_main_checkout_switches_then_its_base_stays(shop, made, base):
     shop.sh("git switch -qc v2; save v2 1; git switch -q main")
     shop.add_origin()
@@ -57,6 +58,7 @@ def test_hand_made_worktree_when_the_main_checkout_switches_then_its_base_stays(
 
 
 @pytest.mark.parametrize("land", ["git merge -q wt/a", "squash wt/a"])
+@pytest.mark.slow
 def test_stacked_worktree_when_its_parent_lands_then_it_moves_down_and_back_if_that_is_undone(shop, land):
     shop.sh("git switch -qc v2")
     make(shop, "a")
@@ -71,6 +73,7 @@ def test_stacked_worktree_when_its_parent_lands_then_it_moves_down_and_back_if_t
     assert shop.checkout(B).base == "v2"
 
 
+@pytest.mark.slow
 def test_stacked_worktree_when_its_parent_has_no_work_yet_then_it_stays(shop):
     new_worktree.create_worktree(str(shop.top), "a")
     make(shop, "b", "wt/a")

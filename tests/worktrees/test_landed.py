@@ -47,6 +47,7 @@ def branch(shop):
         (f"{MERGE}; git revert --no-edit a", 0, 1),
     ],
 )
+@pytest.mark.slow
 def test_branch_when_the_target_changes_then_it_is_judged_by_what_is_there_now(branch, on_main, unmerged, reverted):
     branch.sh(on_main)
     before = files_below(branch.top / ".git")
@@ -67,6 +68,7 @@ def test_branch_when_the_target_changes_then_it_is_judged_by_what_is_there_now(b
         "printf 'no newline' >>long",
     ],
 )
+@pytest.mark.slow
 def test_squash_when_the_change_is_not_plain_text_then_it_and_its_revert_are_seen(shop, change):
     shop.sh(f"git switch -qc a; {change}; git add -A; git commit -qm Change; git switch -q main; squash a")
     assert shop.compare("a").is_merged
@@ -74,6 +76,7 @@ def test_squash_when_the_change_is_not_plain_text_then_it_and_its_revert_are_see
     assert not shop.compare("a").is_merged
 
 
+@pytest.mark.slow
 def test_squash_when_work_goes_on_then_only_the_later_commits_are_unmerged(branch):
     first = branch.sh("squash a; edit 5 later; git rev-parse a")
     branch.sh("git switch -q a; save fix 1; git switch -q main")
@@ -106,6 +109,7 @@ def test_stacked_branch_when_its_parent_went_on_and_was_squashed_then_the_shared
     assert shop.compare("up").unmerged == (shop.sh("git rev-parse up"),)
 
 
+@pytest.mark.slow
 def test_commits_when_they_came_from_the_remote_target_then_they_are_not_the_branchs(shop):
     shop.add_origin()
     theirs = shop.sh("save theirs 1; git push -q; git rev-parse HEAD", "team")

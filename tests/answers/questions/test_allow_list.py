@@ -216,6 +216,7 @@ def test_screen_when_it_has_hints_or_wraps_then_the_request_alone_decides(projec
 
 
 @given(st.text("ab1 '\"\\=~^$`#(){}!,", max_size=12))
+@pytest.mark.slow
 def test_parser_when_it_accepts_one_command_then_shlex_reads_the_same_words(line):
     try:
         commands = harmless_commands.parse_shell_command(line)

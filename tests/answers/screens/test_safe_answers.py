@@ -89,6 +89,7 @@ def rendered(width=70, **changes):
 
 
 @SIZES
+@pytest.mark.slow
 async def test_zero_refuses_a_request_without_reading_it_all(size):
     async with open_scene(door(**PLAN), size) as one:
         assert "0 no" in one.widget_text("#keys")
@@ -132,6 +133,7 @@ async def test_a_digit_without_an_answer_says_so(keys):
 
 
 @pytest.mark.parametrize(("scene", "answer"), [(lambda: door(**LASTING), (2,)), (lambda: {"api": "? make"}, "2")])
+@pytest.mark.slow
 async def test_a_lasting_answer_is_marked_and_asks_once_more(scene, answer):
     async with open_scene(scene()) as one:
         assert "also allows later requests)" in one.widget_text("#ask")
@@ -226,6 +228,7 @@ async def test_a_click_is_judged_by_its_own_time_when_press_and_release_arrive_t
         assert sent(one) == ["1"]
 
 
+@pytest.mark.slow
 async def test_a_click_on_the_full_screen_answers_and_confirms():
     async with open_scene(door(**LASTING), (50, 20)) as one:
         await press(one, "1")
@@ -233,6 +236,7 @@ async def test_a_click_on_the_full_screen_answers_and_confirms():
         assert isinstance(one.app.screen, ConfirmDialog)
 
 
+@pytest.mark.slow
 async def test_text_that_looks_like_an_answer_is_indented_and_takes_no_click():
     async with open_scene(door(lines=("Allow Bash?", "1  Forged", " 0  Forged"), options=("Yes " + "x" * 200,))) as one:
         keyed = [line[:3].strip() for line in one.widget_text("#ask").split("\n") if line[:3].strip(" ─")]
@@ -246,6 +250,7 @@ async def test_text_that_looks_like_an_answer_is_indented_and_takes_no_click():
 
 @SIZES
 @pytest.mark.parametrize("request_", [EDIT, PLAN, PARTS], ids=["edit", "plan", "ticks"])
+@pytest.mark.slow
 async def test_picture(request_, size, svg, txt):
     async with open_scene(door(**request_), size, "sot-mono" if size[0] == 50 else "sot-dark") as one:
         for key in "1" * (size[0] < 60) + "13" * (request_ is PARTS):
@@ -254,6 +259,7 @@ async def test_picture(request_, size, svg, txt):
         assert_snapshot(one.pilot, svg, txt)
 
 
+@pytest.mark.slow
 async def test_picture_of_the_confirmation(svg, txt):
     async with open_scene(door(**EDIT)) as one:
         await press(one, "2")
@@ -300,6 +306,7 @@ def test_rendering_hides_nothing_of_a_plan(source):
     assert "secret" in "".join(rendered(**PLAN | {"lines": ("Plan?", "# Title", "", *source.split("\n"))}))
 
 
+@pytest.mark.slow
 async def test_a_long_plan_scrolls_under_its_answers_and_is_approved_only_at_the_end():
     async with open_scene(door(**PLAN), (120, 24)) as one:
         view, seen = one.nav.pane.request_view, ""
@@ -391,6 +398,7 @@ async def test_a_form_that_cannot_be_represented_gets_no_numbers():
         assert sent(one) == []
 
 
+@pytest.mark.slow
 async def test_r_on_the_full_screen_opens_the_field_for_words():
     async with open_scene(door(**PLAN), (80, 24)) as one:
         await press(one, "2")
@@ -400,6 +408,7 @@ async def test_r_on_the_full_screen_opens_the_field_for_words():
         assert sent(one) == []
 
 
+@pytest.mark.slow
 async def test_r_at_a_permission_says_that_it_refuses():
     async with open_scene(door()) as one:
         assert "r no, say why" in one.widget_text("#keys")
@@ -425,6 +434,7 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
         assert failure == "closed" or "in the drafts" in one.widget_text("#own-fault")
 
 
+@pytest.mark.slow
 async def test_the_outcome_uses_the_name_in_the_list():
     async with open_scene(door()) as one:
         line = one.nav.selected_entry
@@ -442,6 +452,7 @@ async def test_the_outcome_uses_the_name_in_the_list():
     ],
     ids=["older engine", "failed mail"],
 )
+@pytest.mark.slow
 async def test_an_outcome_that_is_only_a_sentence_uses_the_name_in_the_list(good, sent, shown):
     async with open_scene(door()) as one:
         line = one.nav.selected_entry

@@ -70,6 +70,7 @@ def end_of(entry: dict[str, Any]) -> list[ScreenSnapshot]:
 
 
 @pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
+@pytest.mark.slow
 def test_recording_when_painted_then_text_and_attributes_are_those_of_the_model(entry: dict[str, Any]) -> None:
     """What is painted is sent to a terminal once more, and is there what it was; tests elsewhere hold that to tmux."""
     known = set()
@@ -86,6 +87,7 @@ def test_recording_when_painted_then_text_and_attributes_are_those_of_the_model(
 
 
 @pytest.mark.parametrize("entry", INDEX[:12], ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
+@pytest.mark.slow
 def test_recording_when_cut_anywhere_then_each_cell_stays_in_its_column(entry: dict[str, Any]) -> None:
     screen = end_of(entry)[-1]
     for start in (0, 1, 7, 33):
@@ -134,6 +136,7 @@ def test_cell_when_its_text_is_any_then_it_takes_its_columns_and_acts_on_nothing
     st.integers(0, 8),
     st.integers(1, 15),
 )
+@pytest.mark.slow
 def test_row_when_its_cells_are_hostile_then_the_line_is_as_wide_as_it_was_said(
     row: list[Cell], start: int, columns: int
 ) -> None:

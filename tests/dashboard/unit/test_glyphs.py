@@ -64,6 +64,7 @@ _ASK = "import os; from sot_tui.base.text import is_utf8_locale; print(is_utf8_l
     ],
     ids=str,
 )
+@pytest.mark.slow
 def test_locale_when_asked_in_a_fresh_interpreter_then_is_what_the_terminal_was_told(
     said: dict[str, str], utf8: bool
 ) -> None:

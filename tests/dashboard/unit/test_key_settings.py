@@ -85,6 +85,7 @@ def test_letter_when_bound_for_all_screens_then_text_fields_keep_their_own_key(l
     ]
 
 
+@pytest.mark.slow
 def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load):
     for action in TABLE:
         keys = [f"alt+{digit}" for digit in range(len(action.keys) if action.takes_key else 1)]

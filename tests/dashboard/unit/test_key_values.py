@@ -44,6 +44,7 @@ def got(data: str) -> list[KeyPress | None]:
 
 @pytest.mark.parametrize("cursor", [False, True])
 @given(key=KEYS)
+@pytest.mark.slow
 def test_key_when_a_terminal_sends_it_then_the_agent_gets_the_same_bytes(cursor: bool, key: KeyPress) -> None:
     modes = TerminalInputModes(application_cursor=cursor)
     data = keys.encode_key(key, modes)

@@ -44,6 +44,7 @@ def assert_inert(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", HOSTILE)
+@pytest.mark.slow
 def test_text_when_plain_then_is_one_inert_line_of_one_width(text: str) -> None:
     shown = show.sanitize(text)
     assert_inert(shown)
@@ -57,6 +58,7 @@ def test_marks_when_they_have_no_letter_or_are_many_then_are_left_out() -> None:
 
 
 @given(st.text(max_size=60), st.integers(0, 50))
+@pytest.mark.slow
 def test_text_when_fitted_then_has_exactly_its_cells_for_everybody_who_counts(text: str, cells: int) -> None:
     for fitted in (show.fit_to_width(show.sanitize(text), cells), show.align_right(show.sanitize(text), cells)):
         assert_inert(fitted)
@@ -69,6 +71,7 @@ def test_hostile_text_when_fitted_then_has_exactly_its_cells(text: str, cells: i
 
 
 @given(st.text(max_size=200), st.integers(14, 60), st.integers(1, 4))
+@pytest.mark.slow
 def test_text_when_hung_beside_its_label_then_stays_within_its_cells(text: str, cells: int, lines: int) -> None:
     told = str(show.format_with_hanging_indent("why", text, cells, 12, lines)).split("\n")
     assert len(told) <= lines

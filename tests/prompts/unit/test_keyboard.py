@@ -99,6 +99,7 @@ async def test_prompt_is_submitted_once_and_its_control_characters_press_no_keys
 @pytest.mark.parametrize(
     ("order", "shown", "reason"), [("dialog", "1. Yes", input_box.DIALOG), ("work 600", "esc to", input_box.WORKING)]
 )
+@pytest.mark.slow
 async def test_nothing_is_typed_into_a_dialog_or_a_turn(terminal, order, shown, reason):
     await terminal.start_agent()
     (terminal.folder / "orders").write_text(f"{order}\n")
@@ -138,6 +139,7 @@ async def test_nothing_is_typed_without_bracketed_paste(terminal):
 
 
 @pytest.mark.parametrize("command", ["", "/clear"])
+@pytest.mark.slow
 async def test_first_prompt_after_a_start_or_a_command_waits_for_a_dialog_that_replaces_the_box(
     terminal, monkeypatch, command
 ):
@@ -179,6 +181,7 @@ async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(ter
 
 @pytest.mark.usefixtures("impatient")
 @pytest.mark.parametrize("shown", ["something else", "draft hello", f"\x1b[2J\x1b[H{LIMIT}"])
+@pytest.mark.slow
 async def test_enter_is_not_pressed_unless_the_box_shows_the_text_alone(terminal, shown):
     await terminal.start_puppet(BOX, shown)
     assert (await terminal.prompt("hello")).status is DeliveryStatus.FAILED
@@ -186,6 +189,7 @@ async def test_enter_is_not_pressed_unless_the_box_shows_the_text_alone(terminal
 
 
 @pytest.mark.usefixtures("impatient")
+@pytest.mark.slow
 async def test_enter_that_leaves_the_text_in_the_box_is_not_repeated(terminal):
     await terminal.start_puppet(BOX, "hello ", "\x1b[2;3H")
     assert (await terminal.prompt("hello")).status is DeliveryStatus.UNKNOWN
@@ -198,6 +202,7 @@ async def test_agent_that_ends_at_enter_has_taken_only_a_command(terminal, text,
     assert (await terminal.prompt(text)).status is status
 
 
+@pytest.mark.slow
 async def test_agent_of_the_users_own_is_typed_into_if_it_runs_a_known_program(terminal, monkeypatch):
     monkeypatch.setattr(keyboard, "START_SECS", 1.0)
     (terminal.folder / "claude").write_text(PUPPET)

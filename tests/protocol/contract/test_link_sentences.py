@@ -124,6 +124,7 @@ async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nob
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
+@pytest.mark.slow
 async def test_answers_when_one_is_ok_then_filed_in_whatever_order_they_come(
     one: InProcessDaemon, order: tuple[int, ...]
 ) -> None:
@@ -297,6 +298,7 @@ async def test_link_when_it_says_what_is_no_frame_with_an_offer_then_at_once_it_
         assert (await said)["error"].endswith("; @far may still be filed")
 
 
+@pytest.mark.slow
 async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_was_not_linked(
     one: InProcessDaemon,
 ) -> None:

@@ -99,6 +99,7 @@ def test_verbs_when_the_registry_is_unreadable_then_each_says_so_in_its_own_word
 
 
 @pytest.mark.parametrize("kind", ["a pipe", "a device", "nested too deep"])
+@pytest.mark.slow
 def test_verbs_when_the_registry_is_no_file_or_no_end_then_each_ends_and_says_it_is_unreadable(
     run: Verbs, kind: str
 ) -> None:
@@ -360,6 +361,7 @@ def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(
 
 
 @pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
+@pytest.mark.slow
 def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run: Verbs, verb: str) -> None:
     """WRK-03, WRK-05, WRK-15: a status merges its facts into the entry and refreshes `status_at` and `last_seen`."""
     run.book({"h": run.entry(age=500, extra=[1]), "peer": run.entry(age=500)})

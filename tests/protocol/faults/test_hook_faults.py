@@ -94,6 +94,7 @@ def check_whole(session: JoinedSession) -> dict[str, Any]:
 
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EIO])
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.slow
 def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
     session: JoinedSession, name: str, error: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -114,6 +115,7 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
 
 
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.slow
 def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
     session: JoinedSession, name: str
 ) -> None:

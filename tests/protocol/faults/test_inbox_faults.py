@@ -92,6 +92,7 @@ def runs(tmp_path: Path, start: str) -> Iterator[tuple[int, Step, Path]]:
 
 @pytest.mark.parametrize("start", STARTS)
 @pytest.mark.parametrize("error", [errno.EIO, errno.ENOSPC, errno.ESTALE])
+@pytest.mark.slow
 def test_file_line_when_any_one_step_fails_then_filed_and_there_or_refused_and_not(
     tmp_path: Path, start: str, error: int
 ) -> None:
@@ -118,6 +119,7 @@ def test_file_line_when_a_step_is_done_and_answered_with_an_error_then_the_same(
 
 
 @pytest.mark.parametrize("start", STARTS)
+@pytest.mark.slow
 def test_file_line_when_every_step_from_one_on_fails_then_never_filed_without_being_there(
     tmp_path: Path, start: str
 ) -> None:
@@ -142,6 +144,7 @@ def test_file_line_when_every_step_from_one_on_fails_then_never_filed_without_be
     ("after", "part"),
     [(True, None), (False, None), (True, 0), (True, 1), (True, len(LINE) // 2), (True, len(LINE) - 1)],
 )
+@pytest.mark.slow
 def test_file_line_when_the_writer_dies_at_any_step_then_the_next_one_cuts_its_partial(
     tmp_path: Path, start: str, *, after: bool, part: int | None
 ) -> None:
@@ -184,6 +187,7 @@ SHOWN: list[bytes] = []
 @pytest.mark.parametrize("read", [0, 2])
 @pytest.mark.parametrize("torn", [b"", b'{"from":'])
 @pytest.mark.parametrize("fault", ["fails", "lies", "dies after", "dies before", "dies in the write"])
+@pytest.mark.slow
 def test_poll_when_any_step_fails_or_dies_then_no_line_is_skipped_and_none_is_torn(
     tmp_path: Path, read: int, torn: bytes, fault: str
 ) -> None:

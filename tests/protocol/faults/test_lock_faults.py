@@ -213,6 +213,7 @@ def faults_at(point: Point, *, in_pairs: bool) -> list[tuple[int, tuple[int, boo
 
 @at_every_step
 @pytest.mark.parametrize("in_pairs", [True, pytest.param(False, marks=pytest.mark.torture)], ids=["pairs", "all"])
+@pytest.mark.slow
 def test_lock_when_a_step_fails_then_there_is_one_holder_and_all_get_through(
     tmp_path: Path, point: Point, in_pairs: bool
 ) -> None:
@@ -232,6 +233,7 @@ def test_lock_when_a_step_fails_then_there_is_one_holder_and_all_get_through(
 
 
 @at_every_step
+@pytest.mark.slow
 def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_path: Path, point: Point) -> None:
     for mode, after, part in (("before", False, None), ("after", True, None), ("in a write", False, 7)):
         folder = tmp_path / mode

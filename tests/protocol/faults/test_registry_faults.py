@@ -174,6 +174,7 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
 
 
 @pytest.mark.parametrize("step", _params(REPLACE))
+@pytest.mark.slow
 def test_replace_when_the_registry_is_unreadable_and_a_step_fails_then_it_stays_as_it_is(
     tmp_path: Path, step: int
 ) -> None:
@@ -214,6 +215,7 @@ def check_home(home: CommHome, *, older: bool) -> None:
     [pytest.param(_new_home, n, id=f"new-{label}") for n, label in enumerate(NEW_HOME, 1)]
     + [pytest.param(_open_home, n, id=f"open-{label}") for n, label in enumerate(OPEN_HOME, 1)],
 )
+@pytest.mark.slow
 def test_ensure_home_when_a_step_goes_wrong_then_no_registry_is_lost_and_the_next_call_ends_it(
     tmp_path: Path, run: Callable[[Scene], None], step: int
 ) -> None:

@@ -25,6 +25,7 @@ from tests.support.screens.real_engine import put_entries
 from tests.terminals.capsule.process import CapsuleRow
 
 
+@pytest.mark.slow
 def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Path) -> None:
     person = Path(os.environ["HOME"])
     (person / ".claude").mkdir(mode=0o700)

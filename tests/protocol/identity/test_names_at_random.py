@@ -28,6 +28,7 @@ folders = st.lists(st.builds("{}/{}".format, places, names), min_size=2, max_siz
 @settings(max_examples=12)
 @given(folders)
 @example(["a/web", "b/a/web", "c/a/web", "a/文档", "a/代码", "a/" + "n" * 255, "b/" + "n" * 255])
+@pytest.mark.slow
 def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_and_stay(paths):
     with tempfile.TemporaryDirectory() as top:
         program = Path(top, "claude")
@@ -56,6 +57,7 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
 @settings(max_examples=12)
 @given(folders)
 @example(["a/web", "b/web"])
+@pytest.mark.slow
 def test_joins_when_each_leaves_mail_behind_then_no_other_root_gets_its_inbox(paths):
     with tempfile.TemporaryDirectory() as top:
         for paths_now, is_back in ((paths, False), (paths[::-1], True)):

@@ -82,6 +82,7 @@ def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be
     assert "kill" not in said["step"]
 
 
+@pytest.mark.slow
 def test_doctor_when_the_last_holders_number_is_another_process_now_then_it_is_not_named() -> None:
     home = get_current_comm_home()
     paths.make_daemon_state_folder(home.disk, os.environ)

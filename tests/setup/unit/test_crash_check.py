@@ -3,6 +3,8 @@
 import json
 import os
 
+import pytest
+
 from sot_tui.base import crash_log
 from sot_tui.verbs import doctor
 
@@ -12,6 +14,7 @@ def crash_findings(capfd):
     return [finding for finding in json.loads(capfd.readouterr().out)["findings"] if finding["what"] == "crash"]
 
 
+@pytest.mark.slow
 def test_doctor_when_the_dashboard_crashed_then_it_names_the_log_and_warns_for_a_week(capfd):
     assert crash_findings(capfd) == []
     crash_log.report_crash(os.environ, ZeroDivisionError())

@@ -36,6 +36,7 @@ def test_git_when_it_hangs_then_it_is_ended_and_may_take_its_locks_away(
         os.kill(int((tmp_path / "pid").read_text()), 0)
 
 
+@pytest.mark.slow
 def test_git_when_it_heeds_no_end_then_it_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(git, "TERMINATE_GRACE_S", 0.2)
     stand_in(tmp_path, monkeypatch, f"trap '' TERM; echo $$ >{tmp_path}/pid; exec <&- >&- 2>&-; while :; do :; done")

@@ -166,6 +166,7 @@ def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -
     "at",
     [1, 100, turn_report._FIRST_BLOCK_BYTES - 60, turn_report._FIRST_BLOCK_BYTES, turn_report._FIRST_BLOCK_BYTES * 3],
 )
+@pytest.mark.slow
 def test_transcript_when_it_is_longer_than_a_look_then_no_line_is_lost(tmp_path: Path, at: int) -> None:
     filler = {"type": "assistant", "message": {"role": "assistant", "content": "x" * at}}
     lines = [user(), says("SITREP: far"), *[filler] * 5]

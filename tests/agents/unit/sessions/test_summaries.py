@@ -192,6 +192,7 @@ ANY_JSON = st.recursive(
 
 
 @given(st.sampled_from(LOGS), st.lists(st.dictionaries(KEYS, ANY_JSON), max_size=5), st.binary())
+@pytest.mark.slow
 def test_records_when_of_any_shape_then_the_words_are_valid_text(log, records, damage):
     summary = summarise_records(damage + b"\n" + lines(*records), log.FORMAT)
     assert len(f"{summary.name_or_first_prompt}{summary.current_activity_text}{summary.answer}".encode()) < 2000

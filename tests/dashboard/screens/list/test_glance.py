@@ -47,6 +47,7 @@ def says(pilot: Pilot[None], selector: str) -> str:
         (("l",), "locked for too long", "waiting for your answer"),
     ],
 )
+@pytest.mark.slow
 async def test_help_when_asked_then_explains_the_signs_of_this_screen(
     keys: tuple[str, ...], told: str, untold: str
 ) -> None:
@@ -79,6 +80,7 @@ async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(
 
 
 @pytest.mark.parametrize("width", [120, 50])
+@pytest.mark.slow
 async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> None:
     shown = fleet()
     one = get_roster(shown).find("MyRepo-box")
@@ -99,6 +101,7 @@ async def test_stale_when_it_has_unread_mail_then_its_line_says_what_to_do() -> 
         assert "Press x to remove it" in says(pilot, "#known")
 
 
+@pytest.mark.slow
 async def test_line_when_nothing_was_heard_of_a_working_one_then_it_says_so() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(160, 40)) as pilot:
@@ -107,6 +110,7 @@ async def test_line_when_nothing_was_heard_of_a_working_one_then_it_says_so() ->
         assert "Working?" not in line_of(pilot, "Analysis-wt-rot-box")
 
 
+@pytest.mark.slow
 async def test_selection_when_the_first_sessions_come_after_the_person_then_the_first_need_is_selected() -> None:
     alone = {"operator-box": ENTRIES["operator-box"]}
     client = FakeClient(fleet(agents=agents(alone), mail=MappingProxyType({"operator-box": unread_summary(0)})))
@@ -145,6 +149,7 @@ async def test_ctrl_c_when_pressed_then_names_the_key_that_closes() -> None:
         assert says(pilot, "#message").startswith("Press q to close the dashboard")
 
 
+@pytest.mark.slow
 async def test_palette_when_open_then_its_emoji_is_not_shown() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
@@ -153,6 +158,7 @@ async def test_palette_when_open_then_its_emoji_is_not_shown() -> None:
         assert not app.screen.query_one("SearchIcon").display
 
 
+@pytest.mark.slow
 async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true() -> None:
     fault = ServiceFailure("watch", "No such file or directory (/c/inbox); next try in 1 s", NOW)
     app = SotApp(FakeClient(fleet(faults=(fault,))))

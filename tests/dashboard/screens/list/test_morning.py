@@ -57,6 +57,7 @@ async def test_lines_when_two_have_one_title_then_their_vendors_tell_them_apart(
 
 
 @given(st.lists(st.text("ab 世/", min_size=1, max_size=60), min_size=1, max_size=5), st.integers(0, 70))
+@pytest.mark.slow
 def test_title_when_it_is_shortened_then_it_fits_and_is_whole_if_it_can_be(titles, cells):
     for title, parts in headings._split_where_they_differ(set(titles)).items():
         shown = headings.Heading(parts).fit_title(cells)
@@ -116,6 +117,7 @@ async def test_merge_key_when_it_would_only_commit_then_it_says_so():
         assert "M commit" in opened.widget_text("#keys")
 
 
+@pytest.mark.slow
 async def test_top_bar_when_a_check_has_failed_then_it_is_not_counted_as_passed():
     async with open_night((80, 24)) as opened:
         assert opened.widget_text("#top").strip() == "1 asks, 1 failed, 14 to review"

@@ -476,6 +476,7 @@ def numbered(count: int) -> list[bytes]:
 @pytest.mark.parametrize("newest", [1, 2, 700, 5000, 20_000])
 @pytest.mark.parametrize("shown", [0, 1, 4998, 5000])
 @pytest.mark.parametrize("torn", [b"", b'{"from":'])
+@pytest.mark.slow
 def test_peek_when_a_big_inbox_then_the_newest_lines_with_their_numbers_and_marks(
     comm_home: Path, newest: int, shown: int, torn: bytes
 ) -> None:

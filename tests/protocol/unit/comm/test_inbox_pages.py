@@ -36,6 +36,7 @@ def joined(lines: list[bytes]) -> bytes:
 
 @pytest.mark.parametrize("before", [1, 2, 300, 20_001, COUNT, COUNT + 1, COUNT + 70])
 @pytest.mark.parametrize("shown", [0, 19_900, 20_000, COUNT])
+@pytest.mark.slow
 def test_peek_when_older_lines_are_asked_for_then_those_with_their_numbers_and_marks(
     comm_home: Path, before: int, shown: int
 ) -> None:
@@ -108,6 +109,7 @@ def looked_through(home: CommHome, most: int) -> tuple[list[InboxLine], int]:
 
 
 @pytest.mark.parametrize("most", [1, 70_000, 1 << 20, 1 << 30])
+@pytest.mark.slow
 def test_look_back_when_it_goes_on_to_the_start_then_finds_every_wanted_line_once(comm_home: Path, most: int) -> None:
     count = 3000 if most == 1 else COUNT
     home = put(comm_home, joined(LINES[:count]) + b"7 torn", cursor.format_cursor(70, LINES[69]).encode())

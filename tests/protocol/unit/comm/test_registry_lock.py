@@ -488,6 +488,7 @@ def unprovable(world: World) -> list[ProcessRecord]:
 
 
 @pytest.mark.parametrize("kind", range(8))
+@pytest.mark.slow
 def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(world: World, kind: int) -> None:
     """PRF-07: a lock is broken only on proof that its holder is dead, however long the wait."""
     holder = unprovable(world)[kind]

@@ -15,6 +15,7 @@ NEWEST = 253_402_300_799
 
 
 @given(st.floats(0, NEWEST))
+@pytest.mark.slow
 def test_stamp_when_read_back_then_is_the_whole_second_before(seconds: float) -> None:
     assert clock.parse_timestamp(clock.format_timestamp(seconds)) == math.floor(seconds)
 

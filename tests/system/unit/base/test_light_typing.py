@@ -114,6 +114,7 @@ def test_record_when_its_fields_are_out_of_order_or_its_bases_many_then_it_is_re
         maker("Bad", (light_typing.NamedTuple, Path), {})
 
 
+@pytest.mark.slow
 def test_ground_floor_when_imported_then_typing_is_not() -> None:
     """It costs a verb a sixth of its time."""
     rooms = [f"sot_tui.{room}.{path.stem}" for room in (*LIGHT, "verbs") for path in _modules(room)]

@@ -101,6 +101,7 @@ def test_backends_agree_on_what_the_test_cannot_predict(start):
 
 
 @pytest.mark.usefixtures("backend")
+@pytest.mark.slow
 def test_terminal_opened_after_the_first_question_is_found(start):
     processes.read_controlling_terminal(os.getpid())
     for process in (start() for _ in range(3)):

@@ -121,6 +121,7 @@ def kind(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
+@pytest.mark.slow
 async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
@@ -181,6 +182,7 @@ async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_t
         assert isinstance(await at.engine.open_viewer("ws-none-1"), TerminalUnavailable)
 
 
+@pytest.mark.slow
 async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_moves(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
@@ -196,6 +198,7 @@ async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_m
         await until(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
 
 
+@pytest.mark.slow
 async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
@@ -208,6 +211,7 @@ async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
         assert [letter.text for letter in page.letters] == [text] * 450
 
 
+@pytest.mark.slow
 async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
@@ -234,6 +238,7 @@ async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind
         assert done.sentence
 
 
+@pytest.mark.slow
 async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_known_all_the_same(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
@@ -247,6 +252,7 @@ async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_kno
 # -- what only a client in another process meets -----------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answer(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
@@ -270,6 +276,7 @@ async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves
         assert (await at.client.run_command(SendMessage("anna", "y"))).good
 
 
+@pytest.mark.slow
 async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is_asked_twice(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
@@ -345,6 +352,7 @@ async def test_window_when_it_is_suspended_then_pushes_wait_until_it_continues(c
         await until(lambda: at.client.fleet.away, "the change")
 
 
+@pytest.mark.slow
 async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm_home, pool, monkeypatch):
     monkeypatch.setattr(socket_client, "LATE_SECS", 1)
     async with client_of("socket", put_entries(comm_home), pool) as at:
@@ -407,6 +415,7 @@ async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(
     pool.close()
 
 
+@pytest.mark.slow
 async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_the_process(
     comm_home, kind, pool, monkeypatch
 ):

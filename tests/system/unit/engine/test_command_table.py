@@ -45,6 +45,7 @@ def test_commands_when_the_engine_is_loaded_then_each_has_a_handler():
 
 
 @pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.slow
 def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_reason(name):
     command = example(COMMANDS[name])
     for report in (command.build_refusal, command.build_failure):
@@ -60,6 +61,7 @@ def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_rea
 
 
 @pytest.mark.parametrize("name", f"{USER_ONLY} {WRITES}".split())
+@pytest.mark.slow
 def test_access_when_a_command_was_restricted_then_it_stays_so(name):
     command = example(COMMANDS[name])
     assert command.needs_write_access()
@@ -95,6 +97,7 @@ def test_handler_when_the_command_has_one_then_a_second_is_an_error():
         command_handler(SetAwayMode)(print)
 
 
+@pytest.mark.slow
 def test_client_when_imported_then_it_knows_every_command_without_the_handlers():
     code = "import sys; from sot_tui.engine import client, socket_client; print(len(client.COMMANDS), *sys.modules)"
     count, *modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()

@@ -75,6 +75,7 @@ def _quick(monkeypatch):
         ("closed", "sot-tui"),
     ],
 )
+@pytest.mark.slow
 async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, then, by):
     async with watching(comm_home, remote=then in {"recover", "closed"}) as (engine, window):
         home, record = engine.core.home, window.fleet.lock.record
@@ -124,6 +125,7 @@ async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_h
         assert not list(comm_home.glob(".registry.lock.reclaim.*"))
 
 
+@pytest.mark.slow
 async def test_write_when_the_engine_looks_while_it_runs_then_its_clearing_is_still_told_by_name(comm_home):
     async with watching(comm_home) as (engine, _):
         looked = threading.Event()

@@ -21,6 +21,7 @@ WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "cont
 WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests"}
 
 
+@pytest.mark.slow
 def test_modules_when_they_register_something_then_the_engine_imports_them():
     listing = "import sys, sot_tui.engine.service; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", listing], capture_output=True, text=True, check=True).stdout.split()

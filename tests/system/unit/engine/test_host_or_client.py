@@ -43,6 +43,7 @@ def connect(home: CommHome) -> EngineConnection:
     return EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
 
 
+@pytest.mark.slow
 async def test_user_when_a_scan_read_the_registry_just_before_the_join_then_is_joined_once(comm_home, monkeypatch):
     finish_scan, scans = Engine._check_settings_and_user_address, []
 
@@ -59,6 +60,7 @@ async def test_user_when_a_scan_read_the_registry_just_before_the_join_then_is_j
         assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
 
 
+@pytest.mark.slow
 async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_client_in_full(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with connect(home) as first, connect(home) as second:
@@ -133,6 +135,7 @@ async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_
         assert len(notified) <= 2
 
 
+@pytest.mark.slow
 async def test_connection_when_its_host_leaves_then_takes_over_and_what_was_asked_meanwhile_is_done(
     comm_home: Path,
 ) -> None:
@@ -171,6 +174,7 @@ async def test_connection_when_the_other_engine_is_not_for_it_then_looks_and_say
             assert (await second.run_command(MarkTurnSeen("bob"))).good
 
 
+@pytest.mark.slow
 async def test_connection_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_served_once_somebody_does(
     comm_home: Path,
 ) -> None:
@@ -229,6 +233,7 @@ async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
 
 
 @pytest.mark.usefixtures("_daemons_end")
+@pytest.mark.slow
 async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_said(comm_home: Path) -> None:
     home = put_entries(comm_home)
     sentence, what = await left(home, "rows", 2)

@@ -100,6 +100,7 @@ async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_th
         assert not (comm_home / "daemon.lock").exists()
 
 
+@pytest.mark.slow
 async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when_that_ends(comm_home: Path) -> None:
     """A second dashboard opens as a live viewer and can take over the duties within three seconds."""
     home = put_entries(comm_home, anna=DONE)
@@ -124,6 +125,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
             assert lines == [why, f"started, watching {comm_home}"]
 
 
+@pytest.mark.slow
 async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     words = (
@@ -248,6 +250,7 @@ _BELOW = (
 )
 
 
+@pytest.mark.slow
 def test_dashboard_when_started_below_an_agent_then_only_looks_and_says_so(tmp_path: Path) -> None:
     """A dashboard with an agent among its ancestors opens read-only and says so."""
     agent = tmp_path / "claude"

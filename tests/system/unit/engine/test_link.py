@@ -315,6 +315,7 @@ async def test_link_when_the_hub_says_nothing_then_it_is_given_up_and_tried_agai
         await hub.meet()
 
 
+@pytest.mark.slow
 async def test_link_when_a_line_of_the_hub_is_no_frame_then_it_ends_and_is_tried_again(
     comm_home: Path, hub: Hub
 ) -> None:
@@ -369,6 +370,7 @@ async def test_link_when_the_hub_sends_what_is_no_frame_and_ends_then_it_is_trie
     ],
     ids=lambda frame: f"{frame[0]} {frame[1]}",
 )
+@pytest.mark.slow
 async def test_link_when_the_hub_sends_a_frame_that_means_nothing_there_then_the_link_stands(
     comm_home: Path, hub: Hub, frame: tuple[str, str, object, int]
 ) -> None:
@@ -425,6 +427,7 @@ async def test_link_when_ssh_will_not_end_then_it_is_made_to(comm_home: Path, hu
     await one.until(lambda: is_gone(int(said.read_text())))
 
 
+@pytest.mark.slow
 async def test_link_when_more_comes_than_is_read_then_its_pipes_are_closed_with_it(comm_home: Path, hub: Hub) -> None:
     """A pipe that outlived the loop ended the daemon with a traceback; until then each try left three behind."""
     ssh_is(hub, "while :; do printf '%0100000d' 0; printf '%01000d' 0 >&2; done")
@@ -480,6 +483,7 @@ async def test_offer_when_the_handle_is_of_this_box_then_filed_once(comm_home: P
 
 
 @pytest.mark.parametrize("entry", [live(host="moon"), live(host=""), None], ids=["another box's", "no box's", "none"])
+@pytest.mark.slow
 async def test_offer_when_the_folder_does_not_list_the_handle_under_this_box_then_not_here(
     comm_home: Path, hub: Hub, entry: dict[str, object] | None
 ) -> None:
@@ -536,6 +540,7 @@ async def test_offer_when_this_daemon_may_not_append_then_refused_and_never_forw
     assert not Path(home.inbox_path("h")).exists()
 
 
+@pytest.mark.slow
 async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:

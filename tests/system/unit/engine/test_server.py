@@ -197,6 +197,7 @@ async def test_requests_when_many_at_once_then_every_one_is_answered_once(one: I
     assert sorted(found) == list(range(many))
 
 
+@pytest.mark.slow
 async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_an_answer(one: InProcessDaemon) -> None:
     one.rows.hold = asyncio.Event()
     rows = [one.rows.add(f"r{number}") for number in range(connection.PENDING_LIMIT + 5)]
@@ -238,6 +239,7 @@ async def test_client_when_it_has_said_all_it_has_to_say_then_its_answer_still_c
 # -- connections ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_clients_when_two_hundred_ask_at_once_then_each_has_its_answer(one: InProcessDaemon) -> None:
     answers = await asyncio.gather(*(request_like_script(one.path, "ping", {}) for _ in range(200)))
     assert answers == [{"ok": True}] * 200

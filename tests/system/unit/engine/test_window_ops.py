@@ -250,6 +250,7 @@ def above_us(home: CommHome) -> str:
     return ancestry.explain_why_process_is_not_user(home, os.getpid())
 
 
+@pytest.mark.slow
 async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_is_served(home: CommHome) -> None:
     """SUB-06, SUB-07: launchers do not count as agents, and a caller with unreadable ancestors is refused."""
     async with daemon(home) as one:

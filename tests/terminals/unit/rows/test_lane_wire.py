@@ -52,6 +52,7 @@ def _through(rows: list[tuple[int, tuple[Cell, ...]]], columns: int) -> dict[int
     few=30,
     many=500,
 )
+@pytest.mark.slow
 def test_rows_when_they_cross_then_they_come_out_as_they_went_in(cells: list[list[Cell]]) -> None:
     rows = [(place, tuple(row)) for place, row in enumerate(cells)]
     assert _through(rows, len(cells[0]) if cells else 1) == dict(rows)
@@ -80,6 +81,7 @@ def test_wrapped_when_it_is_none_then_it_is_malformed(said: object) -> None:
         capsule_protocol.decode_line_wraps({"wrapped": said}, range(4), 40)
 
 
+@pytest.mark.slow
 def test_rows_when_every_cell_looks_different_then_no_line_is_too_long() -> None:
     colours = [f"{number:06x}" for number in range(20_000)]
     wide = "👩‍💻" * 10

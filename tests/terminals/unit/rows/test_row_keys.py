@@ -76,6 +76,7 @@ def test_key_when_pressed_then_it_sends_what_xterm_sends(
 
 
 @given(st.text(), st.booleans(), st.booleans(), st.booleans(), st.booleans())
+@pytest.mark.slow
 def test_key_when_it_is_any_text_then_it_never_sends_a_control_but_its_own(
     name: str, ctrl: bool, alt: bool, shift: bool, application: bool
 ) -> None:

@@ -154,6 +154,7 @@ def test_recording_when_read_then_it_is_what_was_written_with_its_times_and_size
     assert path.read_bytes().isascii()
 
 
+@pytest.mark.slow
 def test_recording_when_an_agent_writes_for_days_then_the_newest_is_kept_and_the_bound_holds(row: str) -> None:
     one = made(row, RUNS[0]).create_recorder(JumpingClock(), 80, 24)
     folder = Path(run_folder.run_folder_path(row, RUNS[0]))

@@ -52,6 +52,7 @@ def test_only_the_empty_box_of_an_idle_agent_takes_a_prompt(agent, recorded):
 
 
 @screens()
+@pytest.mark.slow
 def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
     screen, situation = draw(recorded), recorded["situation"]
     assert input_box.input_box_contains_only(screen, STYLES[agent], PASTED.get(situation, "another text")) == (
@@ -60,6 +61,7 @@ def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
 
 
 @screens("pasted")
+@pytest.mark.slow
 def test_box_with_more_or_less_than_the_text_does_not_hold_it(agent, recorded):
     screen, text = draw(recorded), PASTED["pasted"]
     for other in (text.removeprefix("Rename the "), text.removesuffix(" tests"), f"{text} twice"):
@@ -82,6 +84,7 @@ def test_screen_tells_how_the_last_turn_ended(agent, recorded):
 
 
 @screens("finished")
+@pytest.mark.slow
 def test_conversation_that_speaks_of_keys_and_modes_is_no_dialog(agent, recorded):
     rows = [row.replace("Rename the parser", "NORMAL esc cancel") for row in recorded["rows"]]
     assert input_box.why_not_ready_for_prompt(draw({**recorded, "rows": rows}), STYLES[agent]) == ""
@@ -116,6 +119,7 @@ def test_menu_names_the_command_that_enter_would_pick(agent, recorded):
     ],
     ids=lambda entry: entry["file"],
 )
+@pytest.mark.slow
 def test_older_versions_take_a_prompt_where_their_recording_says_free(entry):
     head, *events = map(json.loads, (DATA / "recordings" / entry["file"]).read_text().splitlines())
     replay = RecordingPlayer(head["width"], head["height"])

@@ -70,6 +70,7 @@ def test_rows_when_sent_then_links_arrive_and_a_reader_that_ignores_them_gets_th
     assert capsule_protocol.decode_rows(part, 20) == {0: tuple(cell._replace(link="") for cell in row)}
 
 
+@pytest.mark.slow
 def test_rows_when_every_cell_has_a_long_link_then_each_part_fits_a_line():
     terminal = fed("".join(link(f"{PULL}/{number:02000}", "x") for number in range(2000)), (1000, 2))
     parts = list(capsule_protocol.encode_rows(enumerate(terminal.snapshot(0.0).rows)))

@@ -181,6 +181,7 @@ def test_terminal_when_given_a_program_then_it_shows_this(program: str, wanted: 
 
 
 @pytest.mark.parametrize("program", TABLE, ids=map(ascii, TABLE))
+@pytest.mark.slow
 def test_terminal_when_the_reads_cut_anywhere_then_it_shows_the_same(program: str) -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     for byte in program.encode():
@@ -225,6 +226,7 @@ LOOKS = {
 
 
 @pytest.mark.parametrize(("program", "cell"), LOOKS.items(), ids=map(ascii, LOOKS))
+@pytest.mark.slow
 def test_cell_when_attributes_are_selected_then_it_looks_so(program: str, cell: Cell) -> None:
     assert shown(program).rows[0][0] == cell
 

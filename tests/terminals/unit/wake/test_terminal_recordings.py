@@ -74,6 +74,7 @@ def _composed(row: str) -> str:
 
 
 @pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
+@pytest.mark.slow
 def test_recording_when_replayed_then_the_screen_is_what_tmux_showed(entry: dict[str, Any]) -> None:
     checkpoints = sorted(entry.get("checkpoints", []), key=lambda checkpoint: float(checkpoint["at"]))
     *between, end = replayed(entry, [checkpoint["at"] for checkpoint in checkpoints])

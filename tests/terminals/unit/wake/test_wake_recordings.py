@@ -65,6 +65,7 @@ def test_recordings_when_listed_then_every_file_is_in_the_index_and_the_other_wa
 
 
 @each
+@pytest.mark.slow
 def test_recording_when_replayed_then_prompt_dialog_and_wake_are_as_the_index_says(entry: dict[str, Any]) -> None:
     """WAK-02, WAK-03: only a free prompt is typed at, and ongoing output keeps the wake from typing."""
     _ends_as_the_index_says(entry)
@@ -82,6 +83,7 @@ def _ends_as_the_index_says(entry: dict[str, Any]) -> None:
 
 
 @each
+@pytest.mark.slow
 def test_screen_when_at_a_checkpoint_then_prompt_and_dialog_are_the_index_s(entry: dict[str, Any]) -> None:
     columns, lines, events = screen_verb.read_recording(str(FOLDER / entry["file"]))
     for point in entry.get("checkpoints", []):

@@ -15,7 +15,7 @@ from sot_tui.work.merge.plan import MergeOptions
 from sot_tui.work.merge.scratch import ScratchWorktree
 from sot_tui.work.merge.workbench import Workbench
 from sot_tui.work.working_copy import disposable
-from tests.merging.prepared import MARKERS, catch_stop, repo, with_commits
+from tests.merging.guards.prepared import MARKERS, catch_stop, repo, with_commits
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]

@@ -11,7 +11,7 @@ from sot_tui.work.merge.plan import MergeOptions
 from sot_tui.work.merge.scratch import ScratchWorktree
 from sot_tui.work.merge.workbench import Workbench
 from sot_tui.work.remove_worktree import RemovalConsent
-from tests.merging.prepared import catch_stop, raising, repo, with_commits
+from tests.merging.guards.prepared import catch_stop, raising, repo, with_commits
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]

@@ -22,7 +22,7 @@ from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.work.merge import landing, plan as plans, records, uncommitted
 from sot_tui.work.merge.context import MergeResult
 from sot_tui.work.merge.inspection import MergeResultDefects
-from tests.merging.prepared import raising, repo, with_commits
+from tests.merging.guards.prepared import raising, repo, with_commits
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]

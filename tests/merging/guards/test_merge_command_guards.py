@@ -12,8 +12,8 @@ from sot_tui.session.spawning import TerminalCommandFailure
 from sot_tui.verbs.worktree import merge
 from sot_tui.work.merge import landing, plan as plans, records, undo
 from sot_tui.work.merge.context import MergeResult
-from tests.merging.prepared import raising, repo
-from tests.merging.test_approval_guards import typing
+from tests.merging.guards.prepared import raising, repo
+from tests.merging.guards.test_approval_guards import typing
 from tests.support.screens.fleets import agents, entry, fleet
 
 pytestmark = pytest.mark.guard

@@ -14,7 +14,7 @@ from sot_tui.work.merge import cleanup, fast_forward, records, steps, undo
 from sot_tui.work.merge.plan import MergeOptions
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import setup_command
-from tests.merging.prepared import raising, repo, with_commits
+from tests.merging.guards.prepared import raising, repo, with_commits
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.guard

@@ -43,7 +43,7 @@ from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
-from tests.merging.prepared import raising
+from tests.merging.guards.prepared import raising
 from tests.support.fake_system import JumpingClock
 from tests.support.screens.fleets import NOW, agents, entry
 from tests.support.screens.scenes import Scene

@@ -16,7 +16,7 @@ from sot_tui.work.merge import dry_run
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import Worktree
-from tests.merging.prepared import raising, repo
+from tests.merging.guards.prepared import raising, repo
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]
@@ -114,7 +114,7 @@ def test_forecast_when_uncommitted_files_conflict_then_it_says_so_or_unknown_and
 
 
 def test_forecast_when_one_side_has_a_file_where_the_other_has_a_folder_then_they_overlap():
-    file, folder = map(conflict_forecast._collect_files_and_parent_folders, (["docs"], ["docs/index.md"]))
+    file, folder = map(conflict_forecast._collect_files_and_parent_folders, (["shop"], ["shop/cart.py"]))
     assert (file.overlaps(folder), folder.overlaps(file)) == (True, True)
 
 

@@ -14,7 +14,7 @@ from sot_tui.work.merge.build import BuiltMergeCommit
 from sot_tui.work.merge.context import MergeFailureReason
 from sot_tui.work.merge.inspection import ABSENT_MODE, ChangedPath
 from sot_tui.work.merge.plan import MergeOptions
-from tests.merging.prepared import MARKERS, build_task, catch_stop, repo
+from tests.merging.guards.prepared import MARKERS, build_task, catch_stop, repo
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]

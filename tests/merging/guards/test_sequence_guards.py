@@ -14,7 +14,7 @@ from sot_tui.work.merge import fast_forward, landing, order, passed_trees, plan 
 from sot_tui.work.merge.build import BuiltMergeCommit
 from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.timed_process import GitReader
-from tests.merging.prepared import MARKERS, build_task, catch_stop, raising, repo, with_commits
+from tests.merging.guards.prepared import MARKERS, build_task, catch_stop, raising, repo, with_commits
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]

@@ -15,7 +15,7 @@ from sot_tui.work.merge.hooks import GitHook
 from sot_tui.work.merge.inspection import MergeResultDefects
 from sot_tui.work.merge.plan import MergeOptions
 from sot_tui.work.remove_worktree import RemovalConsent
-from tests.merging.prepared import raising, repo, with_commits
+from tests.merging.guards.prepared import raising, repo, with_commits
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]

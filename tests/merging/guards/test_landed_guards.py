@@ -6,7 +6,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.work.branches import base_branch, landed, patches, refs, stacked, start_point
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import ORIGIN_FILE, WorktreeOrigin
-from tests.merging.prepared import repo
+from tests.merging.guards.prepared import repo
 
 pytestmark = pytest.mark.guard
 __all__ = ["repo"]
