@@ -14,7 +14,7 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.base.errors import UsageError
-from sot_tui.session import spawning
+from sot_tui.session import rows as terminal_requests, spawning
 from sot_tui.session.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
 from sot_tui.session.terminal_control import despawning, probing
 from tests.support.fake_session import NOW, FakeSession
@@ -314,6 +314,7 @@ def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: FakeSession,
 
 
 @pytest.mark.parametrize("op", ["version.query", "workspace.list", "workspace.create"])
+@pytest.mark.shorten(terminal_requests, DESTROY_SECS=0.0)
 def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
     session: FakeSession, daemon: Daemon, docs: Path, op: str
 ) -> None:

@@ -140,6 +140,7 @@ def test_state_when_unproved_or_hidden_behind_another_then_the_true_one_is_shown
     [
         (make_fleet(make_row(), pull_requests=feedback(1)), make_fleet(make_row(), pull_requests=feedback(2))),
         (make_fleet(make_entry(), **mailed("a")), make_fleet(make_entry(), **mailed("a", "b"))),
+        (make_fleet(make_row("blocked")), make_fleet(make_row("blocked", since=-10.0))),
     ],
 )
 def test_snooze_when_more_feedback_or_another_question_comes_then_it_ends(before, after):
