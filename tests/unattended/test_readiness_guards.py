@@ -3,7 +3,16 @@
 import pytest
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, SETTING_UP, WORKING
-from sot_tui.base.git.check import BaseTestResult, Hunk, PassEvidence, TurnEnd, UntestedSearch, WorkCheck, WorkDoubts
+from sot_tui.base.git.check import (
+    BaseTestResult,
+    CheckState,
+    Hunk,
+    PassEvidence,
+    TurnEnd,
+    UntestedSearch,
+    WorkCheck,
+    WorkDoubts,
+)
 from sot_tui.engine.checks.pushes import LONGEST_TURN_SECS, LONGEST_WAIT_SECS, QUIET_SECS, CheckPushes
 from sot_tui.fleet.checks import current, morning
 from sot_tui.fleet.checks.turn_end import read_turn_end
@@ -104,6 +113,10 @@ CLEAN = {"conflicts": ()}
         (AFTER, {"check": FAILS | {"will_retry": True}}, ""),
         (AFTER, {"queue": make_queue(paused="by you")}, "tax has prompts that are not sent"),
         (AFTER, {"check": FAILS}, "tax failed its check"),
+        (AFTER, {"check": {"state": CheckState.NOT_RUN}}, "tax could not be checked"),
+        (AFTER, {"check": {"state": CheckState.NOT_RUN, "project_has_none": True}}, "met"),
+        (AFTER, {"check": {"state": CheckState.NO_CHANGES}}, "tax changed nothing"),
+        (AFTER, {"check": {"state": CheckState.BASE_FAILS}}, "tax has a base that fails the check"),
         (AFTER, {"check": {"turn_end": TurnEnd(asks=True)}}, "tax asks a question"),
         (AFTER, {"check": UNCHECKED, "state": IDLE}, "tax has not finished a turn"),
         (NEXT_TURN, {"check": CLEAN}, "met"),

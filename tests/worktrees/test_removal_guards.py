@@ -75,6 +75,12 @@ def test_removal_saves_every_commit_and_set_up_file_that_only_the_worktree_has(t
     assert (tree.folder.exists(), list_unfinished(tree)) == (False, [])
 
 
+def test_removal_when_a_commit_was_made_on_a_detached_head_then_it_is_saved(tree):
+    lost = tree.sh("git switch -q --detach; save a 1; git rev-parse HEAD; git switch -q wt/a")
+    assert remove_worktree.remove_worktree_and_branch(*tree.find()) == ""
+    assert lost in tree.list_saved_commits()
+
+
 def test_removal_when_a_file_or_a_lock_has_appeared_then_the_worktree_stays(tree):
     found = tree.find()
     tree.sh("git config status.showUntrackedFiles no; echo x >notes")

@@ -87,7 +87,6 @@ def test_recording_when_painted_then_text_and_attributes_are_those_of_the_model(
 
 
 @pytest.mark.parametrize("entry", INDEX[:12], ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
-@pytest.mark.slow
 def test_recording_when_cut_anywhere_then_each_cell_stays_in_its_column(entry: dict[str, Any]) -> None:
     screen = end_of(entry)[-1]
     for start in (0, 1, 7, 33):

@@ -44,7 +44,6 @@ def assert_inert(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", HOSTILE)
-@pytest.mark.slow
 def test_text_when_plain_then_is_one_inert_line_of_one_width(text: str) -> None:
     shown = show.sanitize(text)
     assert_inert(shown)

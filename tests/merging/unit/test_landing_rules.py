@@ -25,7 +25,6 @@ def land(count, fails):
 
 
 @pytest.mark.parametrize("bad", range(20))
-@pytest.mark.slow
 def test_halving_when_one_of_twenty_fails_then_the_rest_is_checked_within_seven_runs(bad):
     landed, checked = land(20, lambda tasks: bad in tasks)
     assert (landed, landed in checked) == ([task for task in range(20) if task != bad], True)

@@ -563,7 +563,6 @@ async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are
 
 
 @pytest.mark.parametrize("phase", list(TerminalPhase))
-@pytest.mark.slow
 async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_to_end(
     one: InProcessDaemon, phase: TerminalPhase
 ) -> None:

@@ -124,7 +124,6 @@ async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nob
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
-@pytest.mark.slow
 async def test_answers_when_one_is_ok_then_filed_in_whatever_order_they_come(
     one: InProcessDaemon, order: tuple[int, ...]
 ) -> None:

@@ -237,7 +237,6 @@ def ruled(daemon: ScriptedDaemon, held: set[str]) -> None:
 
 @derived_verb
 @pytest.mark.parametrize("count", [1, 2, 3])
-@pytest.mark.slow
 def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_line(
     session: FakeSession, daemon: ScriptedDaemon, act: Any, count: int
 ) -> None:
@@ -257,7 +256,6 @@ def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_li
 
 @derived_verb
 @pytest.mark.parametrize("how", ["another computer", "no ruling", "no daemon"])
-@pytest.mark.slow
 def test_derived_when_only_the_registry_s_binding_speaks_then_stepped_past(
     session: FakeSession, daemon: ScriptedDaemon, act: Any, how: str
 ) -> None:

@@ -361,7 +361,6 @@ def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(
 
 
 @pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
-@pytest.mark.slow
 def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run: Verbs, verb: str) -> None:
     """WRK-03, WRK-05, WRK-15: a status merges its facts into the entry and refreshes `status_at` and `last_seen`."""
     run.book({"h": run.entry(age=500, extra=[1]), "peer": run.entry(age=500)})

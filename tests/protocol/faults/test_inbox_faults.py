@@ -119,7 +119,6 @@ def test_file_line_when_a_step_is_done_and_answered_with_an_error_then_the_same(
 
 
 @pytest.mark.parametrize("start", STARTS)
-@pytest.mark.slow
 def test_file_line_when_every_step_from_one_on_fails_then_never_filed_without_being_there(
     tmp_path: Path, start: str
 ) -> None:

@@ -174,7 +174,6 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
 
 
 @pytest.mark.parametrize("step", _params(REPLACE))
-@pytest.mark.slow
 def test_replace_when_the_registry_is_unreadable_and_a_step_fails_then_it_stays_as_it_is(
     tmp_path: Path, step: int
 ) -> None:

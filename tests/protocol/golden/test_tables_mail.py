@@ -26,7 +26,6 @@ def test_line_hash_when_a_golden_row_then_the_same(row: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("row", rows("unread"), ids=lambda row: row["what"])
-@pytest.mark.slow
 def test_unread_when_a_golden_row_then_the_same_count(row: dict[str, Any]) -> None:
     inbox = _bytes(row)
     at = cursor.compute_read_position((row["cursor"] or "").encode(), inbox)

@@ -24,7 +24,6 @@ def test_name_when_reduced_then_as_observed(row: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("row", rows("slug"), ids=lambda row: repr(row["label"]))
-@pytest.mark.slow
 def test_slug_when_made_of_a_label_then_as_observed(row: dict[str, Any]) -> None:
     assert names.slugify(row["label"]) == row["slug"]
 
@@ -43,7 +42,6 @@ def test_status_verbs_when_said_on_every_combination_of_facts_then_as_observed()
 
 
 @pytest.mark.parametrize("row", rows("agent-layers"), ids=lambda row: row["what"])
-@pytest.mark.slow
 def test_ancestry_when_judged_then_as_observed(row: dict[str, Any]) -> None:
     chain = tuple(AncestorProcess(tuple(args)) for args in row["chain"])
     judgement = ancestry.analyze_ancestry(AncestorChain(chain, complete=row["walk_ends"] == "top"), row["row"])

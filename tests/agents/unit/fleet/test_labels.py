@@ -42,7 +42,6 @@ def listed(*parts, **more):
 @pytest.mark.parametrize("host", ["box", "Anns-MacBook-Pro", "build.example.org", "Büro PC", "a-b-c-d-e-f-g-h"])
 @pytest.mark.parametrize("tier", names.TIERS)
 @pytest.mark.parametrize("folder", ["shop", "a project with a rather long name"])
-@pytest.mark.slow
 def test_name_when_the_address_is_derived_then_it_is_the_folder(host, tier, folder):
     entry = Agent(names.derive_handle(f"/src/{folder}", host, tier), host.lower(), root=f"/src/{folder}")
     assert listed(entry, host=host.lower()) == [folder]

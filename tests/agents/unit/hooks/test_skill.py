@@ -24,7 +24,6 @@ def test_skill_when_read_then_it_tells_how_to_send_poll_declare_and_join() -> No
 
 
 @pytest.mark.parametrize(("verb", "words"), COMMANDS)
-@pytest.mark.slow
 def test_skill_when_it_names_a_command_then_the_verb_and_its_options_are_there(verb: str, words: str) -> None:
     assert verb in VERBS
     usage = __import__(subcommand_module_name(verb), fromlist=["USAGE"]).USAGE

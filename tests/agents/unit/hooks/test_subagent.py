@@ -69,7 +69,6 @@ def test_subagent_when_its_id_is_of_another_kind_then_it_is_one_all_the_same(age
         None,
     ],
 )
-@pytest.mark.slow
 def test_command_when_it_uses_no_mail_then_a_subagent_may_run_it(command: object) -> None:
     assert subagent.subagent_denial_reason(event(command, agent_id="a1")) is None
 

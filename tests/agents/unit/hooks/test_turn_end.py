@@ -230,7 +230,6 @@ def test_count_when_it_fails_then_it_is_named_and_never_read_as_none(session: Jo
         ({"floor": "user", "dialog": "Allow Bash?"}, [], ("done", "")),
     ],
 )
-@pytest.mark.slow
 def test_turn_when_it_passes_then_its_marker_and_its_stop_are_one_stamp(
     session: JoinedSession, facts: dict[str, str], texts: list[str], state: tuple[str, str]
 ) -> None:

@@ -43,7 +43,6 @@ FOREIGN = "a\x1b[2Jb\n\tc\n"
     ],
     ids=hex,
 )
-@pytest.mark.slow
 def test_visible_when_a_sign_can_act_or_hide_then_another_one_is_shown_in_its_place(code: int) -> None:
     shown = sanitize_line(f"a{chr(code)}b")
     assert len(shown) == 3

@@ -45,7 +45,6 @@ def test_commands_when_the_engine_is_loaded_then_each_has_a_handler():
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-@pytest.mark.slow
 def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_reason(name):
     command = example(COMMANDS[name])
     for report in (command.build_refusal, command.build_failure):
@@ -61,7 +60,6 @@ def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_rea
 
 
 @pytest.mark.parametrize("name", f"{USER_ONLY} {WRITES}".split())
-@pytest.mark.slow
 def test_access_when_a_command_was_restricted_then_it_stays_so(name):
     command = example(COMMANDS[name])
     assert command.needs_write_access()

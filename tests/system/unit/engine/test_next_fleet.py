@@ -166,7 +166,6 @@ def test_rows_when_one_is_another_than_before_then_a_person_sees_it() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(set(Fleet._fields) - {"revision", "registry", "lock"}))
-@pytest.mark.slow
 def test_update_when_any_field_changes_then_the_revision_rises(name):
     assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: "another value"})).revision == 1
     assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: getattr(Fleet(), name)})).revision == 0

@@ -84,6 +84,7 @@ def screens_are_dialogs(monkeypatch):
         ([None], {}, "1", "", "too late"),
         ([OTHER], {}, "1", "", "too late"),
         ([OTHER], {}, "0", "", "too late"),
+        ([ASKED._replace(lines=(*ASKED.lines, "And rm?"))], {}, "1", "", "too late"),
         ([OTHER, ASKED, OTHER], {}, "1", "", "too late"),
         ([CUT, CUT, CUT, CUT], {}, "1", "", "does not show all"),
         ([CUT, CUT, CUT, CUT], {"tall": ASKED}, "0", "escape", "Answered “Esc”"),

@@ -29,7 +29,6 @@ def end_of(name):
 
 
 @pytest.mark.parametrize("file", [one["file"] for one in INDEX if one["verdict"].startswith("dialog")])
-@pytest.mark.slow
 def test_dialog_when_recorded_then_it_can_be_answered_and_is_cut_only_where_the_screen_is_small(file):
     offer = choices.parse_dialog(end_of(f"recordings/{file}").screen)
     assert len(offer.option_number_keys) >= 2

@@ -61,7 +61,6 @@ def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
 
 
 @screens("pasted")
-@pytest.mark.slow
 def test_box_with_more_or_less_than_the_text_does_not_hold_it(agent, recorded):
     screen, text = draw(recorded), PASTED["pasted"]
     for other in (text.removeprefix("Rename the "), text.removesuffix(" tests"), f"{text} twice"):
@@ -84,7 +83,6 @@ def test_screen_tells_how_the_last_turn_ended(agent, recorded):
 
 
 @screens("finished")
-@pytest.mark.slow
 def test_conversation_that_speaks_of_keys_and_modes_is_no_dialog(agent, recorded):
     rows = [row.replace("Rename the parser", "NORMAL esc cancel") for row in recorded["rows"]]
     assert input_box.why_not_ready_for_prompt(draw({**recorded, "rows": rows}), STYLES[agent]) == ""

@@ -226,7 +226,6 @@ LOOKS = {
 
 
 @pytest.mark.parametrize(("program", "cell"), LOOKS.items(), ids=map(ascii, LOOKS))
-@pytest.mark.slow
 def test_cell_when_attributes_are_selected_then_it_looks_so(program: str, cell: Cell) -> None:
     assert shown(program).rows[0][0] == cell
 
