@@ -26,21 +26,29 @@ class Bare(App):
 Bare().run()
 """
 """The smallest Textual app."""
-_HANDLES = 1000
-_ROUNDS = 5
+_HANDLES = (60, 1000)
+"""The most agents that a user runs, and a long address book."""
+_ROUNDS = 11
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield two figures from the same starts: the time to the first frame, and to the list of agents."""
-    fleet = SimulatedAgents(folder, _HANDLES)
+    """Yield the time to the list of agents at each size, and to the first frame."""
+    folder.mkdir()
     script = folder / "bare.py"
     script.write_text(BARE_APP)
-    bare, frames, lists = [], [], []
-    for _ in range(_ROUNDS + 1):
-        with Pane([sys.executable, str(script)], fleet.environ, str(folder)) as pane:
-            bare.append(pane.wait_for("ready") - pane.started_at)
-        with fleet.open_dashboard() as pane:
-            frames.append(pane.wait_for("quit") - pane.started_at)
-            lists.append(pane.wait_for("Project-") - pane.started_at)
-    for name, ours in (("start to the first frame", frames), (f"start to all {_HANDLES:,} names in the list", lists)):
-        yield Figure(name, iter(ours).__next__, iter(bare).__next__, 1, "", rounds=_ROUNDS, peer=BARE_TEXTUAL)
+    for handles in _HANDLES:
+        fleet = SimulatedAgents(folder / str(handles), handles)
+        bare, frames, lists = [], [], []
+        for _ in range(_ROUNDS + 1):
+            with Pane([sys.executable, str(script)], fleet.environ, str(folder)) as pane:
+                bare.append(pane.wait_for("ready") - pane.started_at)
+            with fleet.open_dashboard() as pane:
+                frames.append(pane.wait_for("quit") - pane.started_at)
+                lists.append(pane.wait_for("Project-") - pane.started_at)
+        if handles == _HANDLES[0]:
+            yield _compare("start to the first frame", frames, bare, "")
+        yield _compare(f"start to all {handles:,} names in the list", lists, bare, "<= 1.5")
+
+
+def _compare(name: str, ours: list[float], bare: list[float], target: str) -> Figure:
+    return Figure(name, iter(ours).__next__, iter(bare).__next__, 1, target, rounds=_ROUNDS, peer=BARE_TEXTUAL)
