@@ -10,7 +10,8 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
 
 # Tests spend nearly half their time waiting for processes and terminals. Three workers per core keep the cores busy;
-# more only slow each test down. Tests start thousands of processes, so keep the bytecode cache on.
+# more only slow each test down. The quick tests wait less, and use two.
+# Tests start thousands of processes, so keep the bytecode cache on.
 WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 3 )))
 unexport PYTHONDONTWRITEBYTECODE
 # In a fresh clone, compile the tests once (two halves in parallel) instead of in every worker.
@@ -54,7 +55,7 @@ demo: $(STAMP) ## open the dashboard with simulated agents, in a separate folder
 
 test: $(STAMP) ## run the quick tests, with one journey for each everyday task (under five minutes on two cores)
 	@$(PRECOMPILE)
-	$(PYTEST) -m "not slow and not torture and not live"
+	$(BIN)/python -m pytest -n $$(( ($(WORKERS) * 2 + 2) / 3 )) --dist worksteal -m "not slow and not torture and not live"
 
 test-all: $(STAMP) ## run all tests except the torture and live ones (SKIP=test: only those that `make test` leaves out)
 	@$(PRECOMPILE)

@@ -37,14 +37,16 @@ def figures(folder: Path) -> Iterator[Figure]:
     (folder / "gh-calls").touch()
     for tree in trees[-_CONFLICTING:]:
         (tree / "src/0/1.py").write_text(f"{tree.name}\n")
+    for number, tree in enumerate(trees[:2]):  # unmerged work keeps them side by side at the top of the list
+        (tree / f"src/0/{2 + number}.py").write_text("\n")
     environ = fleet.environ | {"PATH": f"{folder}:{fleet.environ['PATH']}"}
     environ["GIT_TRACE"] = str(folder / "git-trace")
     with Pane([COMMAND], environ, str(folder)) as pane:
-        pane.wait_for("no changes")
         pane.wait_for("conflicts")
         wait_until_no_child_ends(pane)
         forks = partial(float, _count_git_processes_at_rest(pane, folder / "git-trace"))
         yield Figure("git started in 10 s at rest, with conflicts predicted", forks, None, 1, "<= 0 forks", rounds=2)
+        pane.press(b"g")
         summary, diff = partial(_time_git_summary, pane, trees[0]), partial(_time_diff, pane, trees[0])
         yield Figure("selection to fresh facts, 50,000 files", summary, None, 1, "<= 300 ms", rounds=_ROUNDS)
         yield Figure("f to a diff of 10,000 lines, 50,000 files", diff, None, 1, "<= 300 ms", rounds=_ROUNDS)
@@ -90,9 +92,9 @@ def _time_key(pane: Pane, key: bytes, pattern: str) -> float:
 
 
 def _time_git_summary(pane: Pane, tree: Path) -> float:
-    _time_key(pane, b"j", "w1 ")
+    _time_key(pane, b"j", "▌. Project-0001")
     (tree / "src/0/0.py").write_text("x\n" * (lines := next(_numbers)))
-    return _time_key(pane, b"k", rf"changed \+{lines}")
+    return _time_key(pane, b"k", rf"\+{lines + 1}")
 
 
 def _time_diff(pane: Pane, tree: Path) -> float:

@@ -46,6 +46,8 @@ _WRITES_PER_SECOND = 50
 _STEPS = 15
 """How far the selection moves down before it turns back. All these lines are visible."""
 _ROUNDS = 60
+_SETTLE_SECS = 6.0
+"""The engine and the other screens have loaded by then."""
 _PAUSE_SECS = (0.02, 0.06)
 _random = random.Random(0)
 
@@ -61,7 +63,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         with Pane(command, fleet.environ, str(folder)) as bare_app, fleet.open_dashboard() as pane:
             bare_app.wait_for("ready")
             pane.wait_for("Project-")
-            pane.drain(2.0)
+            pane.drain(_SETTLE_SECS)
             writer = _start_writer(fleet)
             try:
                 began, before = time.perf_counter(), _read_write_count(fleet)
