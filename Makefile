@@ -10,14 +10,15 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
 
 # Tests spend nearly half their time waiting for processes and terminals. Three workers per core keep the cores busy;
-# more only slow each test down. The quick tests wait less, and use two.
+# more only slow each test down. The quick tests wait less, and use a few workers fewer.
 # Tests start thousands of processes, so keep the bytecode cache on.
 WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 3 )))
 unexport PYTHONDONTWRITEBYTECODE
 # In a fresh clone, compile the tests once (two halves in parallel) instead of in every worker.
-COMPILE := $(BIN)/python -m pytest --collect-only > /dev/null
-HALF := tests/protocol tests/system tests/notify
-PRECOMPILE := test -d tests/dashboard/screens/__pycache__ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; }
+QUICK := -m "not slow and not torture and not live"
+COMPILE = $(BIN)/python -m pytest --collect-only $(if $(filter test,$@),$(QUICK)) > /dev/null
+HALF := tests/protocol tests/system tests/terminals tests/notify
+PRECOMPILE = test -f $(VENV)/.compiled-$@ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; touch $(VENV)/.compiled-$@; }
 PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 # With SKIP=test, `test-all` and `check` leave out the tests that `make test` runs.
 SKIPS_TEST := $(filter test,$(SKIP))
@@ -55,7 +56,7 @@ demo: $(STAMP) ## open the dashboard with simulated agents, in a separate folder
 
 test: $(STAMP) ## run the quick tests, with one journey for each everyday task (under five minutes on two cores)
 	@$(PRECOMPILE)
-	$(BIN)/python -m pytest -n $$(( ($(WORKERS) * 2 + 2) / 3 )) --dist worksteal -m "not slow and not torture and not live"
+	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 5 / 6 )) --dist worksteal $(QUICK)
 
 test-all: $(STAMP) ## run all tests except the torture and live ones (SKIP=test: only those that `make test` leaves out)
 	@$(PRECOMPILE)

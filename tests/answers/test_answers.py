@@ -74,6 +74,7 @@ def is_called(listener):
     return bool(select.select([listener], [], [], 0)[0])
 
 
+@pytest.mark.slow
 def test_answer_when_its_process_is_no_persons_then_it_is_refused_and_the_request_waits(machine, claude, waiting):
     hook, name = waiting
     own = machine.folder / "config/sot/agents/mine.toml"
@@ -107,6 +108,7 @@ def test_answer_when_forged_unfit_or_the_second_then_only_the_right_one_counts(m
     assert hook.decision()["behavior"] == "deny"
 
 
+@pytest.mark.slow
 def test_answer_when_the_terminal_was_first_then_it_reaches_no_dialog(machine, claude, waiting):
     hook, name = waiting
     claude.set_status("busy")

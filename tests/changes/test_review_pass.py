@@ -29,6 +29,7 @@ def list_accepted(opened):
     return [line.name for line in accepted.list_accepted(opened.app.window_state)]
 
 
+@pytest.mark.slow
 async def test_pass_when_tasks_are_accepted_then_that_survives_a_restart_and_lapses_with_a_change(comm_home, repo):
     folders = {name: worktree(repo, name) for name in "abc"}
     for name, folder in folders.items():

@@ -11,6 +11,7 @@ from tests.compat.release_b35f239 import COUPONS, DOCS, TAX
 from tests.compat.test_stored_59f187a import installed
 
 
+@pytest.mark.slow
 def test_daemon_when_it_opens_the_home_then_agents_resume_with_their_prompts(shop):
     shop.start()
     sessions, start = shop.ids["sessions"], read_agent_start(shop, "shop-wt-coupons")
@@ -65,6 +66,7 @@ def test_merge_when_it_finds_the_stored_scratch_checkout_then_it_checks_and_land
     assert (shop.project / "tax.txt").read_text() == "damson\n"
 
 
+@pytest.mark.slow
 def test_search_when_it_uses_the_stored_index_then_it_finds_both_agents(shop):
     for word, handle in (("marmalade", COUPONS), ("rhubarb", DOCS)):
         assert [hit["session_id"] for hit in document(f"find {word}", "shop")["hits"]] == [shop.ids["sessions"][handle]]

@@ -5,6 +5,8 @@ import subprocess
 from collections import defaultdict
 from pathlib import Path
 
+import pytest
+
 import sot_tui
 from sot_tui import cli
 from sot_tui.base.options import parse_options_from_usage
@@ -18,6 +20,7 @@ def find_lost_facts_of_any_release(part, observed):
     return [(release, *fact) for release in RELEASES for fact in find_lost_facts(release, part, observed)]
 
 
+@pytest.mark.slow
 def test_commands_when_asked_for_help_then_each_has_its_flags(machine):
     """The parser reads its options from the help, so this is what each command accepts."""
     helps = {verb: machine.run(verb, "--help") for verb in cli.VERBS}

@@ -182,6 +182,7 @@ def test_send_when_the_address_leads_nowhere_then_not_delivered(url: str) -> Non
         assert PushSender(PushTarget(url, ""), "", JumpingClock()).send(NOTICE) == PushSendResult(delivered=False)
 
 
+@pytest.mark.slow
 def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
     topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:

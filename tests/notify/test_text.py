@@ -92,6 +92,7 @@ MARKED = st.text(st.sampled_from('ab*_~`#>[](){}!-+1. \n\t\x07\x85…é😀"/\\'
 
 
 @given(st.one_of(MARKED, st.text(max_size=400)))
+@pytest.mark.slow
 def test_message_when_any_text_then_it_is_its_own_message_within_its_limit(said: str) -> None:
     """NFR-18: the message of an input event is stripped of markup and limited to 160 bytes."""
     got = text.normalize_input_request_text(said)

@@ -70,6 +70,7 @@ def test_address_when_its_session_was_killed_then_the_next_one_takes_it(box, cla
 
 
 @pytest.mark.parametrize(("words", "attended"), [(("hooks", "install"), "1"), (("setup", "--yes"), "0")])
+@pytest.mark.slow
 def test_session_when_not_set_up_or_not_interactive_then_it_does_not_join(box, claude, words, attended):
     box.run(*words)
     assert claude(attended=attended).hook("session-start") == ""

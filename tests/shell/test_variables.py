@@ -24,6 +24,7 @@ def run(user, tree, command):
     return subprocess.run(argv, env=environ, cwd=tree, capture_output=True, text=True, check=True).stdout.strip()
 
 
+@pytest.mark.slow
 def test_worktree_gets_the_direnv_of_its_project_but_runs_its_own_code(user):
     user.use_direnv("export DATABASE=shop ROOT=$PWD KEY=$PWD/.envrc; PATH_add tools")
     tree = worktree(user.project, "tax")
@@ -75,6 +76,7 @@ async def test_dashboard_is_told_what_the_shell_would_not_give(user):
     assert second is first
 
 
+@pytest.mark.slow
 def test_command_runs_in_the_shell_only_if_it_needs_a_function(user):
     reset = "export PYTHONPATH=/theirs SOT_PORT=1; alias cat='cat -n'"
     user.set_start_up(*(f"echo Welcome\n{text}\n{reset}" for text in NVM))
@@ -99,6 +101,7 @@ def test_branch_that_names_another_version_gets_it_from_the_shells_hook(user):
 
 
 @only_bash
+@pytest.mark.slow
 def test_what_cannot_be_honoured_is_said(user, monkeypatch):
     user.use_direnv("export DATABASE=shop", allowed=False)
     user.write_program("bin/node", "echo v20.1.0")

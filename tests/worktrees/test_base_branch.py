@@ -22,6 +22,7 @@ def make(shop, name, base=""):
         ("git switch -qc experiment v2; git branch -D v2", "main", ("base v2 is gone",)),
     ],
 )
+@pytest.mark.slow
 def test_recorded_base_when_branches_change_then_it_is_followed(shop, later, base, notes):
     shop.sh("git switch -qc v2; save v2 1; git switch -q main")
     make(shop, "a", "v2")

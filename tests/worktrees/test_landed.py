@@ -86,6 +86,7 @@ def test_squash_when_work_goes_on_then_only_the_later_commits_are_unmerged(branc
     assert (len(branch.compare("a").unmerged), branch.compare("a").squashed) == (3, ())
 
 
+@pytest.mark.slow
 def test_squash_when_it_differs_from_the_branch_then_only_a_trailer_or_the_server_identifies_it(branch):
     tip = branch.sh("git rev-parse a")
     copy = branch.sh("git merge -q --squash a >/dev/null; save new formatted; git rev-parse HEAD").split()[-1]
@@ -97,6 +98,7 @@ def test_squash_when_it_differs_from_the_branch_then_only_a_trailer_or_the_serve
     assert not branch.compare("a").is_merged
 
 
+@pytest.mark.slow
 def test_branch_when_it_merged_its_own_squash_then_it_is_merged_but_an_empty_commit_is_not(branch):
     branch.sh("git switch -qc empty; git commit -q --allow-empty -m Note; git switch -q main")
     branch.sh("squash a; git switch -q a; git merge -q --no-edit main; git switch -q main")
@@ -120,6 +122,7 @@ def test_commits_when_they_came_from_the_remote_target_then_they_are_not_the_bra
     assert not shop.compare("a").from_remote
 
 
+@pytest.mark.slow
 def test_squash_when_only_fetched_then_it_counts_until_either_side_reverts_it(branch):
     branch.add_origin()
     branch.sh("squash origin/a; git push -q; save later 1", "team")

@@ -23,6 +23,7 @@ HOST = "127.1"
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
 @pytest.mark.parametrize("by_proxy", [False, True])
+@pytest.mark.slow
 def test_listener_when_over_https_then_it_checks_hears_resumes_and_stops(server, tmp_path, monkeypatch, by_proxy):
     class Front(BaseRequestHandler):
         def handle(self):

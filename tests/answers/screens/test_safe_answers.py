@@ -98,6 +98,7 @@ async def test_zero_refuses_a_request_without_reading_it_all(size):
 
 
 @SIZES
+@pytest.mark.slow
 async def test_zero_refuses_a_dialog_on_a_screen(size):
     async with open_scene({"api": "? make"}, size) as one:
         await press(one, "0")
@@ -113,6 +114,7 @@ async def test_zero_refuses_on_the_full_screen():
         assert sent(one) == [(0,)]
 
 
+@pytest.mark.slow
 async def test_zero_pressed_twice_does_not_refuse_the_next_agent():
     async with open_scene({"api": "? make", "shop": "? make"}) as one:
         await press(one, "j")
@@ -165,6 +167,7 @@ async def test_a_confirmation_is_too_late_if_the_dialog_was_answered_elsewhere()
         assert one.widget_text("#message").startswith("Too late")
 
 
+@pytest.mark.slow
 async def test_a_click_does_not_confirm_a_dialog_that_has_just_opened(monkeypatch):
     async with open_scene(door(**LASTING)) as one:
         await press(one, "2")
@@ -302,6 +305,7 @@ def test_a_plans_numbered_steps_keep_their_dots_and_so_differ_from_answers():
     ],
     ids=lambda source: source[:20],
 )
+@pytest.mark.slow
 def test_rendering_hides_nothing_of_a_plan(source):
     assert "secret" in "".join(rendered(**PLAN | {"lines": ("Plan?", "# Title", "", *source.split("\n"))}))
 
@@ -348,6 +352,7 @@ async def test_a_dialog_wider_than_the_pane_is_wrapped_and_the_first_digit_answe
 
 
 @pytest.mark.parametrize(("size", "first"), [((120, 40), ""), ((50, 20), "1")], ids=["pane", "full screen"])
+@pytest.mark.slow
 async def test_digits_and_clicks_tick_and_only_enter_sends(size, first):
     async with open_scene(door(**PARTS), size) as one:
         for key in f"{first}122":
@@ -375,6 +380,7 @@ async def test_ticks_survive_moving_away_and_belong_to_one_request():
         assert sent(one) == []
 
 
+@pytest.mark.slow
 async def test_enter_in_the_filter_submits_no_ticks():
     async with open_scene(door(**PARTS)) as one:
         await press(one, "1")

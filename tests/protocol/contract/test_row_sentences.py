@@ -120,6 +120,7 @@ def test_join_by_name_when_the_entry_is_bound_on_another_computer_then_no_daemon
 
 
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
+@pytest.mark.slow
 def test_join_by_name_when_the_daemon_gives_no_ruling_then_the_registry_s_binding_decides(
     session: FakeSession, daemon: ScriptedDaemon, answer: object
 ) -> None:

@@ -345,6 +345,7 @@ def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
         (["unreachable"], "it was not ready within 5s (phase: unreachable)"),
     ],
 )
+@pytest.mark.slow
 def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
     session: FakeSession, daemon: Daemon, docs: Path, phases: list[str], why: str
 ) -> None:

@@ -124,6 +124,7 @@ async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_
     assert found.screen is None
 
 
+@pytest.mark.slow
 async def test_paste_when_it_is_longer_than_a_lane_takes_then_it_arrives_whole(row: CapsuleRow) -> None:
     script, file = row.root / "reader.py", row.root / "read.bin"
     script.write_text(READER)

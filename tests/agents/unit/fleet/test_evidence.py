@@ -161,6 +161,7 @@ def test_signs_when_read_by_an_agents_table_then_they_mean_this(texts, agent, st
 
 
 @given(st.lists(st.tuples(st.sampled_from([*report.STATES, "clear"]), st.text(), st.text()), max_size=60))
+@pytest.mark.slow
 def test_reports_when_of_any_text_then_they_stay_within_bounds_and_cross_whole(fields):
     found = told(*(f"state={state}:id={name}:msg={words * 500}" for state, name, words in fields))
     assert len(found.report.says) <= report.TEXT_LIMIT

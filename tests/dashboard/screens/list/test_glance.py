@@ -92,6 +92,7 @@ async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> No
         assert "Snoozed" in line
 
 
+@pytest.mark.slow
 async def test_stale_when_it_has_unread_mail_then_its_line_says_what_to_do() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
@@ -141,6 +142,7 @@ async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_th
         assert said.sentence == "Delivered to 8 of 9 agents. Press u for those it did not reach."
 
 
+@pytest.mark.slow
 async def test_ctrl_c_when_pressed_then_names_the_key_that_closes() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
@@ -168,6 +170,7 @@ async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true(
         assert "/c/inbox" in says(pilot, "#message")
 
 
+@pytest.mark.slow
 async def test_blocked_when_answered_then_quotes_the_question_and_says_that_it_was_answered() -> None:
     client = FakeClient(fleet())
     client.answers[SendMessage] = CommandOutcome(good=True, sentence="Sent to @MyRepo-box (filed)")

@@ -33,6 +33,7 @@ def pane_text(opened):
 
 
 @pytest.mark.parametrize("spread", [False, True], ids=["one project", "three on two machines"])
+@pytest.mark.slow
 async def test_lines_when_the_window_has_120_columns_then_each_has_30_characters_that_tell_it_apart(spread):
     async with open_night((120, 40), spread=spread) as opened:
         rows = rows_of(opened)
@@ -93,6 +94,7 @@ async def test_exchanges_when_the_log_has_many_pages_then_the_task_and_the_last_
     assert [exchange[:2] for exchange in exchanges] == [("task", "done"), ("last", "fine")]
 
 
+@pytest.mark.slow
 async def test_work_when_it_was_seen_but_not_merged_then_it_stays_above_the_working_agents():
     night = Night(TASKS[4:5] + TASKS[16:17])
     agents = {key: one._replace(done=False, state=None) for key, one in night.fleet.agents.items()}
@@ -109,6 +111,7 @@ async def test_work_when_it_was_seen_but_not_merged_then_it_stays_above_the_work
         await opened.until(lambda: "1 inactive" in opened.screen_text())
 
 
+@pytest.mark.slow
 async def test_merge_key_when_it_would_only_commit_then_it_says_so():
     scene = Scene({"shop": "o"})
     git = GitStatus(NOW, "/src/shop", "/src/shop/.git", "main", base="origin/main", can_merge=True)

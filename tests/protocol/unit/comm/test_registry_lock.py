@@ -706,6 +706,7 @@ def test_walk_when_this_process_has_no_machine_id_then_it_adopts_no_marker(world
         (None, "is a folder, so no reclaim can pass it"),
     ],
 )
+@pytest.mark.slow
 def test_walk_when_a_marker_does_not_parse_then_nobody_can_pass_it(
     world: World, content: bytes | None, why: str
 ) -> None:

@@ -131,6 +131,7 @@ def test_ask_when_an_older_daemon_refuses_and_serves_then_the_answer_decides(pee
 
 
 @pytest.mark.parametrize("closes", [False, True])
+@pytest.mark.slow
 def test_ask_when_the_protocol_is_refused_and_nothing_follows_then_hello_refused(
     peer: ScriptedDaemon, closes: bool
 ) -> None:

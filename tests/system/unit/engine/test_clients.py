@@ -227,6 +227,7 @@ async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
         assert (await at.client.run_command(ReadAndDeleteEditorFile(sheet))).text == "text"
 
 
+@pytest.mark.slow
 async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
@@ -339,6 +340,7 @@ async def test_window_when_its_first_fleet_is_malformed_then_says_so(comm_home, 
     pool.close()
 
 
+@pytest.mark.slow
 async def test_window_when_it_is_suspended_then_pushes_wait_until_it_continues(comm_home, pool, monkeypatch):
     async with client_of("socket", put_entries(comm_home), pool) as at:
         looks = []

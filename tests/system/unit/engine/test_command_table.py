@@ -45,6 +45,7 @@ def test_commands_when_the_engine_is_loaded_then_each_has_a_handler():
 
 
 @pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.slow
 def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_reason(name):
     command = example(COMMANDS[name])
     for report in (command.build_refusal, command.build_failure):

@@ -107,6 +107,7 @@ async def test_dead_lock_when_the_setting_is_auto_then_a_stamp_clears_it(comm_ho
         await until(lambda: engine.fleet.lock_cleared, "a stamp")
 
 
+@pytest.mark.slow
 async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_home):
     home = put_entries(comm_home)
     kill(hold_lock(home))

@@ -174,6 +174,7 @@ def test_change_when_it_can_change_the_fleet_then_is_a_hint(path: str, says: boo
 
 
 @pytest.mark.parametrize(("first", "waits"), [(".registry.lock", False), ("inbox/a.jsonl", True)])
+@pytest.mark.slow
 async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_was_taken(
     first: str, waits: bool, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

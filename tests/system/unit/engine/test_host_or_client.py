@@ -281,6 +281,7 @@ async def test_leaving_when_no_daemon_is_wanted_then_none_is_started(
     assert what == "dashboard"
 
 
+@pytest.mark.slow
 async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(comm_home: Path) -> None:
     home = put_entries(comm_home)
     pool = GrowingThreadPool("test", 2)
@@ -296,6 +297,7 @@ async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(co
     assert "daemon.lock could not be opened: Is a directory" in log.read_text()
 
 
+@pytest.mark.slow
 async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_the_last(comm_home: Path) -> None:
     async with engine_at(put_entries(comm_home), window=False) as engine:
         await until(lambda: engine.rows is not None, "its own rows: none")

@@ -465,6 +465,7 @@ async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_hom
 # -- a daemon that is not ours ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_hosted_until_it_ends(
     comm_home: Path,
 ) -> None:
