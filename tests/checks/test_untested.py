@@ -17,9 +17,9 @@ WORK = {"cart.sh": "vat=20\nsame=1\nfee=2\n", "refund.sh": "days=30\n", "tests/r
 
 @pytest.fixture
 def cart(project, shop):
-    project.save(project.work, BASE)
+    project.save(project.work, BASE | {"check.sh": "sh tests/run.sh\n"})
     project.git("config", "sot-tui.untested", "true")
-    shop.use(check="sh tests/run.sh")
+    shop.use(check="sh check.sh")
     return shop
 
 

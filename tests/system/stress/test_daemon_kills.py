@@ -426,8 +426,11 @@ class Box:
         """See that there is one control socket, and that only who was killed as it wrote has left half a file."""
         sockets = {path.name for path in (self.folder / "run").rglob("*") if stat.S_ISSOCK(path.lstat().st_mode)}
         assert sockets == {"sot.sock", "notifyd.sock"}
-        drafts = [path for path in self.folder.rglob("*") if ".tmp" in path.name or path.name.endswith(".draft")]
-        assert len(drafts) <= len(self.killed), drafts
+
+        def list_drafts():
+            return [path for path in self.folder.rglob("*") if ".tmp" in path.name or path.name.endswith(".draft")]
+
+        until(lambda: len(list_drafts()) <= len(self.killed), "the writes under way have ended")
 
 
 def _later(secs: float, do: Callable[[], None]) -> None:
