@@ -58,6 +58,7 @@ def test_failure_goes_back_once_across_a_reboot_and_a_killed_service(machine, se
 
     passed = wait_for_check(key, "passed", attempt=2)
     assert "check passed" in machine.run("wait", f"@{one.name}", "--check")
+    until(lambda: agent != "claude" or wait_for_check(key, "passed").cost)  # its status line reports it a moment later
     reboot(machine)
     until(lambda: (line := one.line()) and line["check"] and line["check"]["commit"] == passed.commit, one.describe)
     until(lambda: bool(wait_for_check(key, "passed").cost) == (agent == "claude"))
