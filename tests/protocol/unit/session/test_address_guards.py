@@ -169,6 +169,7 @@ def test_self_file_when_its_process_cannot_be_read_then_it_is_not_cleaned_up(ses
 @pytest.fixture
 def under_server(session, monkeypatch):
     """A session whose commands the shared server runs, which was started in a terminal that has joined."""
+    monkeypatch.setattr(os, "getsid", lambda _: 4)  # the real one is 0 in a container whose terminal is outside it
     monkeypatch.setattr(processes, "iter_ancestors", lambda _: iter([5]))
     monkeypatch.setattr(processes, "read_arguments_or_process_name", lambda _: SHARED_SERVER)
     monkeypatch.setattr(session.home.procs, "read_process_start_time", lambda _: "77")
