@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
+from textual.events import ScreenResume
 from textual.widgets import Button, Input, TextArea
 
 from sot_tui.comm.names import is_valid_handle
@@ -136,6 +137,7 @@ class ComposeScreen(Dialog[None]):
         self._autosave_timer: Timer | None = None
         self._error = ""
         """A validation or editor error to display; empty if there is none."""
+        self._is_sent = False
 
     def compose(self) -> ComposeResult:
         with Vertical(id="compose"):
@@ -413,7 +415,13 @@ class ComposeScreen(Dialog[None]):
         if self.is_open:
             self._show_send_progress_or_error()
             self.refresh_from_agent_snapshot()
-        if succeeded and self.is_active and self.window_state.drafts.get(self._draft.slot) is not self._draft:
+        self._is_sent = succeeded and self.window_state.drafts.get(self._draft.slot) is not self._draft
+        self._close_if_sent()
+
+    @on(ScreenResume)
+    def _close_if_sent(self) -> None:
+        """A dialog that is covered cannot close, so it does when it is on top again."""
+        if self._is_sent and self.is_active:
             self.dismiss()
 
 

@@ -252,6 +252,27 @@ async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
         assert app.window_state.drafts.list_unsent() == []
 
 
+async def test_message_when_it_is_sent_under_another_dialog_then_its_own_closes_after_that_one():
+    client = FakeClient(fleet())
+    app = SotApp(client)
+    do = client.run_command
+
+    async def covered_meanwhile(command):
+        if isinstance(command, SendMessage):
+            await app.push_screen(ConfirmDialog(app.window_state, "Quit?", (("Agents", "keep running"),), "Quit"))
+        return await do(command)
+
+    client.run_command = covered_meanwhile
+    async with app.run_test(size=(80, 24)) as pilot:
+        app.nav.select("Docs-box")
+        await pilot.press("r", "h", "i", "ctrl+s")
+        await app.workers.wait_for_complete([worker for worker in app.workers if worker.group == "send"])
+        assert [type(screen) for screen in app.screen_stack[-2:]] == [ComposeScreen, ConfirmDialog]
+        await pilot.press("escape")
+        await pilot.pause()
+        assert not isinstance(app.screen, ComposeScreen), "the sent text could be sent again"
+
+
 async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a_draft() -> None:
     client = FakeClient(fleet())
     app = SotApp(client)
