@@ -36,9 +36,12 @@ _RUNNER_SETTINGS = re.compile(
 _MANIFESTS = frozenset({"package.json", "pyproject.toml", "setup.cfg", "Cargo.toml", "tsconfig.json", "pom.xml"})
 """They hold the check's settings among much else."""
 _RECIPES = {"make": "Makefile", "just": "justfile", "rake": "Rakefile"}
-_SCRIPT = re.compile(
-    r"""(?:^|[;&|(\n]|(?<![\w.-])(?:(?:ba|z)?sh|python[\d.]*|node|ruby|perl|run) )\s*['"]?(?=([\w./-]+))"""
-)
+_COMMAND_START = r"(?:^|[;&|(\n])[ \t]*+(?:(?:\.|source) )?"
+_STARTER = r"(?<![\w.-])(?:(?:ba|da|z)?sh(?: -[a-z]*c)?|python[\d.]*|node|ruby|perl|run|env|exec|time|timeout \d\S*) "
+_VARIABLE = r"""\w+=(?:'[^']*'|"[^"]*"|[^\s'";&|])*"""
+_OPTION = r"-[eux]*o \w+|-[WX] ?\w\S*|-[elsuvwxBEIO]+|--(?:frozen|locked|no-[\w-]+)"
+"""Only those that still run the file. After `bash -n` or `node --test` it is checked code, or a test."""
+_SCRIPT = re.compile(rf"""(?:{_COMMAND_START}|{_STARTER})[ \t]*+(?:(?:{_VARIABLE}|{_OPTION}) +)*['"]?(?=([\w./-]+))""")
 _SKIP = re.compile(r"[.@](?:[Ss]kip|xfail|only|Disabled|Ignore)|#\[ignore|\bx(?:it|describe)\(|(?m:^\s*return;?\s*$)")
 _TEST_SETTING = re.compile(
     r'"(?:(?:pre)?test|check|lint)[^"]*" *:|"(?:jest|mocha|ava)" *: *\{|addopts|testpaths|tool[.:]pytest|norecursedirs'

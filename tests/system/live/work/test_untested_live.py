@@ -15,9 +15,10 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 FILES = {
     "vat.sh": "vat=19\n",
     "refund.sh": "days=14\n",
-    "tests/run.sh": "",
-    "job": "echo vat=20 >vat.sh; echo days=30 >refund.sh; echo 'grep -q 20 vat.sh' >>tests/run.sh\n",
-    "more": "echo 'grep -q 30 refund.sh' >>tests/run.sh\n",
+    "tests/run.sh": ". tests/cases.sh\n",
+    "tests/cases.sh": "",
+    "job": "echo vat=20 >vat.sh; echo days=30 >refund.sh; echo 'grep -q 20 vat.sh' >>tests/cases.sh\n",
+    "more": "echo 'grep -q 30 refund.sh' >>tests/cases.sh\n",
 }
 
 
@@ -55,4 +56,4 @@ def test_untested_change_gets_a_test_and_lands(machine, subscribe, open_dashboar
     window.press("M")
     window.wait_for_text("(y)")
     window.press("y")
-    until(lambda: "refund.sh" in (night.project / "tests/run.sh").read_text(), window.text)
+    until(lambda: "refund.sh" in (night.project / "tests/cases.sh").read_text(), window.text)
