@@ -66,6 +66,22 @@ async def test_removed_task_counts_as_merged_only_if_its_last_turn_was(engine, m
     assert list(engine.core.fleet.merged_tasks) == [AGENT] * is_counted
 
 
+async def test_merged_task_keeps_its_conversation_although_its_agent_ends_before_it_is_removed(engine, monkeypatch):
+    monkeypatch.setattr(records, "is_merge_in_target_branch", lambda *_: True)
+    repository, tracker = engine.core.environ["XDG_STATE_HOME"], MergedTaskTracker(engine.core)
+    record_merge(engine.core.home, repository, folder=FOLDER, at=format_timestamp(NOW), new="c2")
+    for changes in (
+        {"session": {"account": "/home/me/.claude-work"}},
+        {"session": None},
+        {"session": None},
+        {"rows": {}},
+    ):
+        engine.show(check={"repository": repository}, **changes)
+        await tracker.update()
+    task = engine.core.fleet.merged_tasks[AGENT]
+    assert (task.conversation, task.account) == ("s1", "/home/me/.claude-work")
+
+
 @pytest.mark.parametrize("starts", [True, False])
 async def test_undo_resumes_only_the_conversations_of_its_landing_and_each_once(engine, starts):
     task = MergedTask("tax", "claude", FOLDER, PASS, 0.0, "c2", conversation="s1")

@@ -50,6 +50,9 @@ class MergedTaskTracker:
             if agent and agent.check and agent.check.finished_at
         }
         for agent_id, task in earlier.items():
+            listed = self._listed.get(agent_id)
+            if listed and not listed.conversation and listed.kind == task.kind:  # an agent ends before it is removed
+                self._listed[agent_id] = listed._replace(conversation=task.conversation, account=task.account)
             if get_roster(fleet).find(agent_id):
                 continue
             if commit := await core.pool.run(partial(_find_merge_commit, core.home, task)):
