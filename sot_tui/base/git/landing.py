@@ -19,7 +19,7 @@ class LandingForecast(NamedTuple):
 
     conflicts: tuple[str, ...] = ()
     conflicts_with: tuple[str, ...] = ()
-    """The keys of the earlier tasks that changed those files, or else the target's name."""
+    """The target's name, or the keys of earlier tasks."""
     follows: str = ""
     """The key of the task that it builds on, if that will not land."""
     problem: str = ""

@@ -62,6 +62,11 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
     )
 
 
+def list_plain_conflicts(folder: str, one: str, other: str) -> tuple[str, ...]:
+    """List the files at which `git merge` would stop."""
+    return _merge(folder, one, other).conflicts
+
+
 def commit_tree(folder: str, tree: str, *parents: str) -> str:
     """Return a commit that is only for further trials."""
     options = [word for parent in parents for word in ("-p", parent)]

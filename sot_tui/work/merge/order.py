@@ -75,6 +75,7 @@ class _Trial:
         """The key of each branch that will not land."""
         self._tip, self._snapshots = "", list[str]()
         self._changed_by: dict[str, list[str]] = {}
+        self._heads: dict[str, str] = {}
 
     def add(self, key: str, plan: MergePlan, *, commits_first: bool) -> LandingForecast:
         top, head = plan.source.path, plan.source.head
@@ -96,8 +97,8 @@ class _Trial:
         earlier = (*plan.commits.earlier_tips, *plan.work_tree.dropped, *self._snapshots)
         result = dry_run.compute_trial_merge(plan.checkout, onto, head, earlier)
         if not result.tree:
-            others = dict.fromkeys(other for path in result.conflicts for other in self._changed_by.get(path, ()))
-            return LandingForecast(result.conflicts, tuple(others) or (plan.target,))
+            return LandingForecast(result.conflicts, self._list_opponents(plan, head, result.conflicts))
+        self._heads[key] = head
         self._tip = dry_run.commit_tree(top, result.tree, onto, head)
         left_out = plan.unchosen_files if commits_first else plan.files_left_out
         self._snapshots += stacked.list_superseded_snapshots(top, plan.source.branch, left_out)
@@ -109,3 +110,17 @@ class _Trial:
             merged_changelogs=result.changelogs,
             relocking=tuple(wording.describe_relocking(lock.path, lock.command) for lock in result.lock_files),
         )
+
+    def _list_opponents(self, plan: MergePlan, head: str, conflicts: Sequence[str]) -> tuple[str, ...]:
+        """Return the target and earlier tasks that each conflict with `head`, or else all that changed those files."""
+        suspects = dict.fromkeys(key for path in conflicts for key in self._changed_by.get(path, ()))
+        if not suspects:
+            return (plan.target,)
+        earlier = (*plan.commits.earlier_tips, *plan.work_tree.dropped)
+        alone = dry_run.compute_trial_merge(plan.checkout, plan.commits.start, head, earlier)
+        files = set(conflicts) - set(alone.conflicts)
+        opponents = [plan.target] * (files != set(conflicts))
+        for key in suspects if files else ():
+            if files.intersection(dry_run.list_plain_conflicts(plan.checkout, self._heads[key], head)):
+                opponents.append(key)
+        return tuple(opponents or suspects)

@@ -301,3 +301,18 @@ def test_forecast_when_a_task_will_not_land_or_cannot_be_tried_then_it_says_so(r
     assert unreadable.untried
     monkeypatch.setattr(order.changes, "MAX_FILE_BYTES", 1)
     assert "too large" in order.forecast_landing({"b": second}, commits_first=True)["b"].untried
+
+
+def test_forecast_when_several_changed_the_file_then_it_names_only_those_that_conflict(repo):
+    def plan_edit(line, text, start):
+        repo.git("reset", "--hard", start, at=repo.a)
+        repo.commit(repo.a, {"one": lines.replace(line, text)})
+        return repo.replan()
+
+    lines = "top\n\n\n\nmiddle\n\n\n\nend\n"
+    start = repo.commit(repo.main, {"one": lines})
+    repo.commit(repo.main, {"one": lines.replace("end", "main's end")})
+    edits = {"apart": "top", "same": "middle", "late": "middle", "behind": "end"}
+    tasks = {name: plan_edit(line, name, start) for name, line in edits.items()}
+    forecasts = order.forecast_landing(tasks, commits_first=False)
+    assert [item.conflicts_with for item in forecasts.values()] == [(), (), ("same",), ("main",)]
