@@ -30,7 +30,8 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
         steps = await context.in_thread(prepare_round, core.environ, tasks, command.method or next(methods, ""))
     except (SotError, OSError) as error:
         raise RefusedError(describe_error(error)) from error
-    for position, (agent, merge) in enumerate(zip(agents, merges, strict=True)):
+    for position in dict.fromkeys((*steps, *range(len(agents)))):
+        agent, merge = agents[position], merges[position]
         if position in steps:
             prompt, after = steps[position]
             when = NOW if after is None else StartCondition(NEXT_TURN, began, agents[after].id)

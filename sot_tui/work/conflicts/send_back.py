@@ -30,12 +30,15 @@ class StayingTask(NamedTuple):
     """Otherwise it was held only because its base stayed."""
     can_follow: bool = True
     """Whether its worktree is ours, so that it can be given another base."""
+    has_failed: bool = False
+    """It has more to mend than a conflict."""
 
 
 def chain_tasks(tasks: Sequence[StayingTask], changed_on_target: frozenset[str]) -> dict[int, int | None]:
     """Return the position of each task to prompt, with that of the one whose work it builds on. No I/O.
 
     A held follower is prompted only if its files are changed by the target, or by a task other than those below it.
+    Failed tasks and their followers come last, since they may fail again and would hold all that wait for them.
     """
     positions = {task.branch: position for position, task in enumerate(tasks)}
     below: list[set[int]] = []
@@ -58,12 +61,12 @@ def chain_tasks(tasks: Sequence[StayingTask], changed_on_target: frozenset[str])
         joined = [chain for chain in chains if chain & related]
         chains = [*(chain for chain in chains if chain not in joined), {position}.union(*joined)]
     order: dict[int, int | None] = {}
-    for chain in map(sorted, chains):
+    for chain in sorted(chains, key=min):
         last = None
-        for position in chain:
+        for position in sorted(chain, key=lambda at: (any(tasks[one].has_failed for one in {at, *below[at]}), at)):
             order[position] = last if tasks[position].can_follow or not tasks[position].has_prompt else None
             last = position if order[position] == last else last
-    return dict(sorted(order.items()))
+    return order
 
 
 class ReturningTask(NamedTuple):
@@ -71,11 +74,16 @@ class ReturningTask(NamedTuple):
     prompt: str
     is_conflict: bool
 
+    @property
+    def problem(self) -> str:
+        """The prompt, if it is about more than a conflict."""
+        return "" if self.is_conflict else self.prompt
+
 
 def prepare_round(
     environ: Mapping[str, str], tasks: Sequence[ReturningTask], method: str
 ) -> dict[int, tuple[str, int | None]]:
-    """Return the prompt for each task that needs one, and the task to wait for. Raises SotError or OSError.
+    """Return, in order, the prompt for each task that needs one and the task to wait for. Raises SotError or OSError.
 
     Each one's present work counts as seen from now on, so that its next review shows only what the agent resolved.
     """
@@ -88,8 +96,10 @@ def prepare_round(
         raise UnreadableError(unread.notes[-1])
     origins = [base_branch.read_worktree_origin(snapshot.work_tree.git_folder) for snapshot in snapshots]
     staying = [
-        StayingTask(snapshot.work_tree.branch, snapshot.base, _list_files(snapshot), bool(task.prompt), bool(origin))
-        for task, snapshot, origin in zip(tasks, snapshots, origins, strict=True)
+        StayingTask(
+            item.work_tree.branch, item.base, _list_files(item), bool(task.prompt), bool(origin), bool(task.problem)
+        )
+        for task, item, origin in zip(tasks, snapshots, origins, strict=True)
     ]
     on_target = frozenset[str]().union(
         *(_list_changes_of_base(item) for item, task in zip(snapshots, tasks, strict=True) if task.prompt)
@@ -99,9 +109,9 @@ def prepare_round(
         task, snapshot, origin = tasks[position], snapshots[position], origins[position]
         prompt = task.prompt
         if after is not None:
-            branch, problem = staying[after].branch, "" if task.is_conflict else task.prompt
+            branch = staying[after].branch
             has_changelog = any(is_changelog(file.path) for file in snapshot.files or ())
-            prompt = prompts.build_follow_prompt(branch, method, problem, has_changelog=has_changelog)
+            prompt = prompts.build_follow_prompt(branch, method, task.problem, has_changelog=has_changelog)
             if origin and branch != snapshot.base:
                 base_branch.write_worktree_origin(snapshot.work_tree.git_folder, origin._replace(builds_on=branch))
         seen = ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch)

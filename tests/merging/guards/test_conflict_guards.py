@@ -85,6 +85,8 @@ def test_round_when_tasks_go_back_then_the_follower_keeps_its_failure_and_gets_i
     prompt, after = send_back.prepare_round(os.environ, tasks, "merge")[1]
     assert (after, "git merge wt/a" in prompt, "Fix the test" in prompt, saved) == (0, True, True, ["wt/a", "wt/b"])
     assert base_branch.read_worktree_origin(repo.planned("b").work_tree.git_folder).builds_on == "wt/a"
+    steps = send_back.prepare_round(os.environ, [tasks[0], tasks[1]._replace(is_conflict=True)], "merge")
+    assert [(position, after) for position, (_, after) in steps.items()] == [(1, None), (0, 1)]
     unread = changes.GitSnapshot(0, ("git took too long",))
     monkeypatch.setattr(send_back.ReviewDiffReader, "take_snapshot", lambda *_: unread)
     with pytest.raises(UnreadableError, match="took too long"):

@@ -366,6 +366,14 @@ async def test_send_back_when_an_agent_or_its_work_is_out_of_reach_then_nobody_i
     assert ("Input/output error" in (await send(engine, "a")).sentence, engine.sent) == (True, [])
 
 
+async def test_send_back_when_the_first_of_a_chain_is_not_prompted_then_nobody_waits_for_it(engine, monkeypatch):
+    monkeypatch.setattr(CheckStore, "request_checks", lambda *_: asyncio.sleep(0))
+    monkeypatch.setattr(send_back, "prepare_round", lambda *_: {1: ("Fix it", None), 0: ("Follow", 1)})
+    engine.delivers = False
+    assert not (await send(engine, *"ab")).good
+    assert [command.text for command in engine.sent if isinstance(command, SendPrompt)] == ["Fix it"]
+
+
 async def test_send_back_when_tasks_share_files_then_each_waits_for_the_one_before(engine, monkeypatch):
     async def request_checks(_, folder):
         checked.append(folder)

@@ -56,6 +56,11 @@ def test_round_when_tasks_share_files_then_each_builds_on_the_one_before(tasks, 
     assert chain_tasks(tasks, frozenset("t")) == order
 
 
+def test_round_when_a_task_has_failed_then_no_mere_conflict_waits_for_it():
+    tasks = [stay("failed", "x", has_failed=True), stay("its follower", "x", "failed"), stay("conflicts", "x")]
+    assert list(chain_tasks(tasks, frozenset()).items()) == [(2, None), (0, 2), (1, 0)]
+
+
 def test_summary_when_one_conflicts_then_it_names_the_file_and_the_other_task():
     entry = LandingForecast(changelogs=("CHANGELOG.md",))
     forecasts = {
