@@ -16,6 +16,7 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import InboxMessage, PromptTarget
+from sot_tui.fleet.roster import get_roster
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
@@ -227,13 +228,8 @@ class ComposeScreen(Dialog[None]):
             )
         if not to:
             return Content(" ")
-        agent = fleet.agents.get(to)
-        if to == fleet.operator:
-            return show.make_sanitized_content("This is your own address", "$warning")
-        if agent is None:
-            return show.make_sanitized_content(f"@{to} is not known here; other machines will be tried", "$warning")
-        if not fleet.is_live(agent, now):
-            return show.make_sanitized_content(f"@{to} is offline and cannot get messages", "$warning")
+        if problem := _explain_why_not_online(fleet, to, now):
+            return show.make_sanitized_content(problem, "$warning")
         return show.make_sanitized_content(f"@{to} is online", "$state-done")
 
     def _sync_recipient_field(self) -> None:
@@ -434,6 +430,17 @@ def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]
         if query in handle.lower() and handle != fleet.operator and fleet.is_live(agent, now)
     ]
     return sorted(matches, key=lambda handle: (not handle.lower().startswith(query), handle.lower(), handle))
+
+
+def _explain_why_not_online(fleet: Fleet, to: str, now: float) -> str:
+    if to == fleet.operator:
+        return "This is your own address"
+    if to not in fleet.agents:
+        return f"@{to} is not known here; other machines will be tried"
+    if not _is_agent_live(fleet, to, now):
+        return f"@{to} is offline and cannot get messages"
+    agent = get_roster(fleet).find(to)
+    return f"@{to} has stopped; mail waits until it resumes" if agent and (agent.is_resting or agent.ended) else ""
 
 
 def _format_broadcast_status(fleet: Fleet, recipients: list[str], now: float, *, again: bool) -> Content:

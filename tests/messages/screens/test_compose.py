@@ -9,6 +9,7 @@ import pytest
 from textual.events import Key, Paste
 from textual.widgets import Button, Input
 
+from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import (
     BroadcastResult,
     Command,
@@ -23,13 +24,18 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.messages.compose import ComposeScreen, quote_message, suggest_recipient_handles
+from sot_tui.screens.messages.compose import (
+    ComposeScreen,
+    make_compose_dialog_for_address,
+    quote_message,
+    suggest_recipient_handles,
+)
 from sot_tui.screens.messages.drafts import Draft, DraftStore
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.mail_search import MailSearchScreen
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.support.screens.fleets import NOW, FakeClient, fleet, inbox_message
+from tests.support.screens.fleets import NOW, ROWS, FakeClient, fleet, inbox_message
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
@@ -224,6 +230,14 @@ async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home
 
 
 # -- sending
+
+
+async def test_recipient_when_its_agent_was_stopped_a_moment_ago_then_it_is_not_called_online():
+    row = ROWS["ws-myrepo-9f31"]._replace(phase="stopped", last_session=Session("claude", "s"))
+    app = SotApp(FakeClient(fleet(rows={row.id: row})))
+    async with app.run_test(size=(80, 24)):
+        await app.push_screen(dialog := make_compose_dialog_for_address(app.window_state, "MyRepo-box"))
+        assert "has stopped" in dialog._format_recipient_status().plain
 
 
 async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
