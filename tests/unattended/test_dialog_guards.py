@@ -171,6 +171,17 @@ async def test_plan_is_stored_as_it_was_shown_and_only_after_the_agents_question
         assert (state.form, dialog.is_open) == (None, False)
 
 
+async def test_plan_keeps_its_buttons_in_sight_when_the_window_shrinks():
+    reading = ListReport(TaskList(), tuple(ListLine(number, "Round") for number in range(1, 21)))
+    async with open_scene(make_scene(), (120, 40)) as opened:
+        plan = replace(PLAN, reading=reading)
+        await opened.app.push_screen(PlanDialog(opened.app.window_state, REQUEST, plan, may_be_one=False))
+        await opened.pilot.pause()
+        await opened.pilot.resize_terminal(80, 24)
+        button = opened.app.screen.query_one("#plan-confirm")
+        await opened.until(lambda: 0 < button.region.bottom < opened.app.screen.region.bottom == 24)
+
+
 async def test_edit_is_a_draft_until_the_engine_has_stored_it():
     async def refuse(_command):
         drafts.extend(draft.text for draft in scene.drafts.values())

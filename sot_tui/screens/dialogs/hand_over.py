@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
+from textual.events import Resize
 
 from sot_tui.agents import catalog
 from sot_tui.base.light_typing import NamedTuple
@@ -122,7 +123,7 @@ class HandOverDialog(Dialog[Target | None]):
         self._choices.styles.height = len(self._targets)
         first = next(at for at, target in enumerate(self._targets) if not target.is_current)
         self._choices.set_line_keys([str(at) for at in range(len(self._targets))], first=str(first))
-        self.on_resize()
+        self._show_facts()
 
     @property
     def _target(self) -> Target:
@@ -145,8 +146,9 @@ class HandOverDialog(Dialog[Target | None]):
             StyledTextSpan(show.fit_to_width(f" {target.note}", width - 24), "dim"),
         )
 
+    @on(Resize)
     @on(LineList.Moved)
-    def on_resize(self) -> None:
+    def _show_facts(self) -> None:
         width, self._field.visible = self.usable_width(_MAX_WIDTH), bool(self._target.successor)
         lines = (
             show.format_with_hanging_indent(*fact, width, _LABEL_CELLS, _MAX_FACT_LINES) for fact in self._list_facts()

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, TypeVar
 from textual import on
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
+from textual.events import Resize
 from textual.widgets import Button
 
 from sot_tui.agents import catalog
@@ -136,7 +137,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         for number, row in enumerate(self._rows, 1):
             if isinstance(row, ListLine) and isinstance(selected, ListLine) and row.line <= selected.line:
                 self._lines.select_key(str(number))
-        self.on_resize()
+        self._redraw()
 
     def _list_settings(self) -> list[tuple[str, str]]:
         source, request = self._reading.source, self.request
@@ -146,8 +147,9 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         settings += [("Time limit", topics.format_time_limit(limit) + " of work for each task" * bool(limit))]
         return [*settings, ("Mode", describe_mode(request.agent, request.mode, request.arguments or ()))]
 
+    @on(Resize)
     @on(LineList.Moved)
-    def on_resize(self) -> None:
+    def _redraw(self) -> None:
         width, plan, row = self.usable_width(self.MAX_WIDTH), self._plan, self._selected
         project = os.path.basename(plan.tasks[0].project if plan.tasks else self.request.root)
         title = self.window_state.prefix_title_with_machine(
@@ -271,7 +273,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             self._show_plan(replace(request, shown=0), plan)
         elif self.is_open:
             self._error = plan.sentence
-            self.on_resize()
+            self._redraw()
 
     def action_run(self) -> None:
         self._revise_list(run=_cycle(RUNS, self._reading.source.run))
@@ -337,7 +339,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         plan = await machine.client.run_command(replace(request, source=source))
         if not (plan.good and plan.tasks):
             self._error = f"Not planned: {plan.sentence}"
-            self.on_resize()
+            self._redraw()
             return
         machine.form = None
         await machine.poll_briefly_until_true(lambda: plan.tasks[0].id in machine.fleet.planned)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import gc
+import re
+from pathlib import Path
 
 import pytest
 from textual._styles_cache import StylesCache
@@ -12,6 +14,7 @@ from textual.geometry import Size
 from textual.strip import Strip
 from textual.timer import Timer
 
+from sot_tui import screens
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import AgentListScreen
@@ -119,3 +122,9 @@ async def test_text_when_it_changes_just_before_and_after_a_layout_then_its_heig
         await pilot.pause()
         app.screen._refresh_layout(Size(100, 30))
         assert text.size.height == 2
+
+
+def test_handler_when_it_is_named_for_an_event_then_no_decorator_takes_that_event_from_it():
+    """Textual calls a method that has `@on` only for the decorator's message, whatever its name."""
+    files = Path(screens.__file__).parent.rglob("*.py")
+    assert [file.name for file in files if re.search(r"@on\(.*\n *(?:async )?def _?on_", file.read_text())] == []
