@@ -146,6 +146,8 @@ def test_look_when_readers_share_a_lock_then_each_is_named(home: CommHome, locke
 
 def test_look_when_the_taker_has_ended_then_its_child_is_said_to_hold_on(home: CommHome, lockers: list[Locker]) -> None:
     """A flock goes with its open file, which a fork shares; the kernel still names the one that took it."""
+    if home.procs.pid_namespace() != proc_locks.FIRST_PID_NAMESPACE:
+        pytest.skip("in a container, the kernel lists no lock whose taker has ended")
     lockers.append(taker := Locker(inbox_file(home, "Docs-box.lock"), _WRITER, "fork"))
     assert taker.says() == "held"
     child = int(taker.says())
