@@ -190,7 +190,9 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
     if RESUME_HINT in message and (
         count := await merged_tasks.resume_undone_tasks(context, command.commit, command.asker)
     ):
-        message = message.replace(RESUME_HINT, f"{count} task{'s are' if count > 1 else ' is'} listed again")
+        landed = sum(merge.commit == command.commit for merge in context.core.fleet.merges.values())
+        listed = f"{count} task{'s are' if count > 1 else ' is'} listed again"
+        message = message.replace(RESUME_HINT, listed + "; resume any other from the history" * (count < landed))
     await queue.mark_merge_undone(command.commit, message)
     return CommandOutcome(good=True, sentence=message)
 

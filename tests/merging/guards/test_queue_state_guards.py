@@ -208,6 +208,14 @@ async def test_undo_when_done_then_only_that_landing_and_later_failures_on_its_t
     assert [job.id for job in engine.file.load() if job.fix_prompt] == ["earlier", "next"]
 
 
+@pytest.mark.parametrize("resumed", [1, 2])
+async def test_undo_when_an_agent_cannot_be_resumed_then_it_says_where_that_one_is(engine, monkeypatch, resumed):
+    monkeypatch.setattr(commands.merged_tasks, "resume_undone_tasks", lambda *_: asyncio.sleep(0, resumed))
+    await engine.load(build_job("a", MERGED, commit="new"), build_job("b", MERGED, commit="new"))
+    engine.answer(RESUME_HINT)
+    assert ("history" in (await engine.run_command(UndoMerge("/src/shop", "new"))).sentence) == (resumed == 1)
+
+
 async def test_undo_plan_when_agents_would_be_resumed_then_it_says_so(engine, monkeypatch):
     monkeypatch.setattr(commands.merged_tasks, "list_resumable_tasks", lambda *_: ["a"])
     engine.answer(MergeUndoPreview(facts=(("", RESUME_HINT),)))
