@@ -231,18 +231,15 @@ def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> di
     base. Returns the updated origin records, keyed by each worktree's git folder.
     """
     stacked = {}
-    for other in repo.linked:
-        git_folder = worktrees.read_gitdir_from_dot_git_file(other.path)
-        origin = base_branch.read_worktree_origin(git_folder) if git_folder else None
-        if origin and tree.branch and tree.branch in (origin.builds_on, *(chain := (origin.base, *origin.fallbacks))):
-            below = worktree_state.find_base_branch(repo, tree).name
-            names = list(dict.fromkeys(filter(None, (below if name == tree.branch else name for name in chain))))
-            stacked[git_folder] = origin._replace(
-                base="".join(names[:1]),
-                fallbacks=tuple(names[1:]),
-                builds_on=origin.builds_on * (origin.builds_on != tree.branch),
-                dropped=worktree_state.find_base_branch(repo, other).dropped,  # the reflog goes with the branch
-            )
+    for other, git_folder, origin in base_branch.list_followers(repo, tree.branch):
+        below, chain = worktree_state.find_base_branch(repo, tree).name, (origin.base, *origin.fallbacks)
+        names = list(dict.fromkeys(filter(None, (below if name == tree.branch else name for name in chain))))
+        stacked[git_folder] = origin._replace(
+            base="".join(names[:1]),
+            fallbacks=tuple(names[1:]),
+            builds_on=origin.builds_on * (origin.builds_on != tree.branch),
+            dropped=worktree_state.find_base_branch(repo, other).dropped,  # the reflog goes with the branch
+        )
     return stacked
 
 

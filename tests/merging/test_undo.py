@@ -5,6 +5,11 @@ import re
 
 import pytest
 
+from sot_tui.work import checkout, new_worktree
+from sot_tui.work.branches import stacked
+from sot_tui.work.merge import uncommitted
+from tests.merging.project import LONG_AGO
+
 pytestmark = pytest.mark.e2e
 
 
@@ -79,3 +84,24 @@ def test_undo_when_described_then_the_time_is_local_and_it_says_how_to_resume_th
     times = [re.search(r"Merged \S+ (\d\d):\d\d by ", undo(project, "--dry-run", TZ=tz)) for tz in ("UTC0", "EAT-3")]
     assert (int(times[1][1]) - int(times[0][1])) % 24 == 3
     assert "are back. An ended agent can be resumed from the history" in undo(project)
+
+
+@pytest.mark.parametrize("method", ["--merge", "--squash"])
+@pytest.mark.parametrize("first", ["a", "ab"])
+def test_undo_when_a_task_had_a_follower_then_they_are_a_stack_again_and_land_as_one(project, method, first):
+    def land(names):
+        for name in names:
+            project.register_agent(name, last_seen=LONG_AGO)
+        project.merge(names[0], *(f"@{name}" for name in names[1:]), method, "--commit", "--yes")
+
+    project.write(parent := project.agent("a"), {"notes": "a\n"})
+    snapshot = stacked.create_snapshot(str(parent), project.tip("wt/a"), uncommitted.write_tree(str(parent), ["notes"]))
+    new_worktree.create_worktree(str(project.work), "b", "wt/a", stack_on=snapshot)
+    project.write(project.tree("b"), {"notes": "a\nb\n"})
+    land(first)
+    assert not parent.exists()
+    undo(project)
+    assert checkout.find_checkout(str(project.tree("b"))).base == "wt/a"
+    land("ba")
+    assert (project.work / "notes").read_text() == "a\nb\n"
+    assert not project.git("branch", "--list", "wt/*")

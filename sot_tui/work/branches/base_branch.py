@@ -16,8 +16,11 @@ from sot_tui.work import worktrees
 from sot_tui.work.branches import landed, refs, stacked
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.work.git import Repository
     from sot_tui.work.timed_process import GitReader
-    from sot_tui.work.worktrees import WorktreeOrigin
+    from sot_tui.work.worktrees import Worktree, WorktreeOrigin
 
 _LONG_LIVED = re.compile(
     r"main|master|trunk|next|dev|develop|development|staging|production|(release|stable|maint)\b.*"
@@ -54,6 +57,15 @@ def write_worktree_origin(git_folder: str, origin: WorktreeOrigin) -> None:
     with open(f"{path}.new", "w", encoding="utf-8", errors="surrogateescape") as file:
         file.write(worktrees.format_worktree_origin(origin))
     os.replace(f"{path}.new", path)
+
+
+def list_followers(repo: Repository, branch: str) -> Iterator[tuple[Worktree, str, WorktreeOrigin]]:
+    """Yield each worktree whose origin names `branch`, with its git folder and that origin. Raises UnreadableError."""
+    for tree in repo.linked if branch else ():
+        git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
+        origin = read_worktree_origin(git_folder) if git_folder else None
+        if origin and branch in (origin.builds_on, origin.base, *origin.fallbacks):
+            yield tree, git_folder, origin
 
 
 class BaseBranchFinder:

@@ -15,7 +15,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, worktrees
-from sot_tui.work.branches import stacked
+from sot_tui.work.branches import base_branch, stacked
 from sot_tui.work.merge import (
     dry_run,
     fast_forward,
@@ -73,7 +73,8 @@ def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> 
     folder, changes = inspect_target(context, chain, old) if moved else ("", ())
     context.begin_stage(MergeStage.LANDING)
     if moved and not plan.is_in_place:
-        merges = [_build_record(context, task, old, new) for task in chain if task.changes_target or task.has_own_work]
+        repo, landing = git.find_repository(top), [task for task in chain if task.changes_target or task.has_own_work]
+        merges = [_build_record(context, repo, task, old, new) for task in landing]
         records.add_merge_records(context.home, plan.common, merges)
     stacked.record_landings(top, {commit: task.built.commit for task in chain for commit in task.replaced})
     if not moved:
@@ -89,15 +90,19 @@ def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> 
         _run_post_commit_hook(context, plan, folder)
 
 
-def _build_record(context: MergeContext, task: BuiltTask, old: str, new: str) -> records.MergeRecord:
+def _build_record(
+    context: MergeContext, repo: git.Repository, task: BuiltTask, old: str, new: str
+) -> records.MergeRecord:
     source, options, origin, earlier_refs = task.plan.source, task.options, "", ""
     with suppress(OSError), open(f"{task.plan.work_tree.git_folder}/{worktrees.ORIGIN_FILE}", "rb") as file:
         origin = os.fsdecode(file.read())
     if new == source.head:
         earlier_refs = " ".join(records.list_refs_containing_commit(source.path, new))
+    followers = base_branch.list_followers(repo, source.branch)
     return records.MergeRecord(
         options.merge_id or os.urandom(8).hex(), format_timestamp(context.home.clock.now()), context.requester,
         options.method, source.branch, source.head, source.path, task.plan.target, old, new, origin, earlier_refs,
+        tuple((git_folder, worktrees.format_worktree_origin(item)) for _, git_folder, item in followers),
     )  # fmt: skip
 
 

@@ -44,6 +44,8 @@ class MergeRecord(NamedTuple):
     """The worktree's origin file, with which an undo recreates it. Empty if sot-tui did not create the worktree."""
     earlier_refs: str = ""
     """The refs that contained `new` before the merge, separated by spaces. Only a fast-forward has any."""
+    followers: tuple[tuple[str, str], ...] = ()
+    """The git folder and origin file of each worktree that built on it. Its removal gives them another base."""
 
 
 _PARSE = stored_as(tuple[MergeRecord, ...], "merges")

@@ -13,6 +13,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
+from sot_tui.work.branches import base_branch
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.records import log_merge_event
@@ -164,16 +165,27 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
                 notes[f"The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"] = None
             if item in folders:
                 _recreate_worktree(top, item)
+            if item in plan.removed:
+                _restore_followers(item)
         except (SotError, OSError) as error:
             notes[f"Its work is on {item.branch}, but restoring the rest failed: {describe_error(error)}"] = None
             folders = [other for other in folders if other != item]
     if folders:
-        restored = f"{len(folders)} worktrees" if plan.landing[1:] else f"Its branch and {record.folder}"
+        owner = f"Branch {folders[0].branch}" if plan.landing[1:] else "Its branch"
+        restored = f"{len(folders)} worktrees" if folders[1:] else f"{owner} and {folders[0].folder}"
         notes[f"{restored} are back. {RESUME_HINT}"] = None
     elif plan.removed:
         notes["Their branches are back" if plan.landing[1:] else "Its branch is back"] = None
     message = ". ".join((message, *notes))
     return MergeResult(ok=True, message=message, commit=record.old, previous_commit=record.new)
+
+
+def _restore_followers(record: records.MergeRecord) -> None:
+    for git_folder, text in record.followers:
+        before, now = worktrees.parse_worktree_origin(text), base_branch.read_worktree_origin(git_folder)
+        if before and now and now.start == before.start:  # otherwise it is gone, or its name was used again
+            origin = before._replace(builds_on=now.builds_on or before.builds_on, dropped=now.dropped)
+            base_branch.write_worktree_origin(git_folder, origin)
 
 
 def _recreate_worktree(top: str, record: records.MergeRecord) -> None:

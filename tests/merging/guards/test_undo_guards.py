@@ -10,11 +10,12 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry
 from sot_tui.work import ignored_files, remove_worktree, worktrees
+from sot_tui.work.branches import base_branch
 from sot_tui.work.merge import cleanup, fast_forward, records, steps, undo
 from sot_tui.work.merge.plan import MergeOptions
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import setup_command
-from tests.merging.guards.prepared import raising, repo, with_commits
+from tests.merging.guards.prepared import build_task, raising, repo, with_commits
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.guard
@@ -65,6 +66,17 @@ def test_undo_when_the_worktree_was_removed_then_it_is_back_and_no_work_is_lost(
         assert (repo.git_folder / "worktrees/alpha-wt-a" / name).exists()
     with pytest.raises(RefusedError, match="no merge to undo"):
         plan_undo(repo)
+
+
+@pytest.mark.parametrize(("start", "base"), [("", "wt/a"), ("1" * 40, "main")])
+def test_undo_when_a_follower_lost_its_base_then_it_has_it_again_unless_its_name_was_reused(repo, start, base):
+    repo.set_origin("b", "wt/a")
+    assert repo.land(build_task(repo.planned()))[0].ok
+    remove(repo)
+    repo.set_origin("b", "main", start, builds_on="wt/c")
+    assert undo.execute_undo(repo.context, plan_undo(repo)).ok
+    origin = base_branch.read_worktree_origin(repo.planned("b").work_tree.git_folder)
+    assert (origin.base, origin.builds_on) == (base, "wt/c")
 
 
 def test_undo_when_the_branchs_name_was_reused_then_that_branch_and_the_saved_commits_stay(repo):
