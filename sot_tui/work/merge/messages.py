@@ -34,13 +34,21 @@ def _is_recent_subject(plan: MergePlan, subject: str, commit: str) -> bool:
 
 
 def add_task(message: str, task: str) -> str:
-    """Append the task to a message, unless the message already says all of it."""
+    """Append the task to a message, without repeating the subject or a task that the message already has."""
     task = ATTACHMENT_TAG.sub(r"[\1 \2]", task)
     lines = [sanitize_line(line, len(line) + 1).rstrip() for line in task.expandtabs(4).strip().splitlines()]
-    if not message or " ".join(" ".join(lines).split()).rstrip(".!").lower() in " ".join(message.split()).lower():
+    if not message or _simplify(" ".join(lines)) in _simplify(message):
         return message
+    if _simplify(lines[0]) == _simplify(message.partition("\n")[0]):
+        lines = "\n".join(lines[1:]).lstrip("\n").splitlines()
+        if _simplify(" ".join(lines)) in _simplify(message):
+            return message
     wrapper = textwrap.TextWrapper(_BODY_COLUMNS, break_long_words=False, break_on_hyphens=False)
     return "\n".join((message, "", *map(wrapper.fill, lines)))
+
+
+def _simplify(text: str) -> str:
+    return " ".join(text.split()).rstrip(".!?").lower()
 
 
 def _choose_subject(plan: MergePlan, options: MergeOptions) -> str:

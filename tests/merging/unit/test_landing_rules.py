@@ -92,5 +92,8 @@ def test_lock_file_when_its_tool_upgrades_or_loses_a_version_then_it_is_refused(
 def test_message_when_the_task_says_more_than_the_subject_then_the_body_has_it_without_controls():
     assert add_task("Round the tax", "round the tax.") == "Round the tax"
     message = add_task("Round the tax", "Round the tax.\n\n- Half up\x1b[2J " + "and up " * 20)
-    assert message.startswith("Round the tax\n\nRound the tax.\n\n- Half up")
+    assert message.startswith("Round the tax\n\n- Half up")
+    assert add_task(message, "Round the tax.\n\n- Half up\x1b[2J " + "and up " * 20) == message
+    assert add_task("Tabs or spaces", "Tabs or spaces?") == "Tabs or spaces"
+    assert add_task("Round", "Round the tax\nHalf up") == "Round\n\nRound the tax\nHalf up"
     assert ("\x1b" in message, max(map(len, message.split("\n"))) <= 72) == (False, True)
