@@ -80,7 +80,7 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
     reasons = (f"{line.caption if line else merge.name}: {merge.text}" for line, merge in lines)
     facts = (
         *((str(number), reason) for number, reason in enumerate(reasons, 1)),
-        ("", "Those that change the same files go one after the other, each on top of the last. They return checked."),
+        ("", "Those that change the same files go on top of one another, failed ones last. They return checked."),
     )
     question = machine.prefix_title_with_machine(f"Send {len(staying)} tasks back to their agents?")
     if staying[1:] and not await screen.push_screen_and_await_result(
