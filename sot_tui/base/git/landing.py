@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
 RESUME_HINT = "An ended agent can be resumed from the history"
 """What an undo says, unless the engine resumes them."""
+RESUMES_LABEL = "Resumes"
 
 
 class LandingForecast(NamedTuple):

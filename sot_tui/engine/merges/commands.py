@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.check import CheckState
-from sot_tui.base.git.landing import RESUME_HINT
+from sot_tui.base.git.landing import RESUME_HINT, RESUMES_LABEL
 from sot_tui.engine import event_log
 from sot_tui.engine.checks import merged_tasks
 from sot_tui.engine.checks.store import CheckStore
@@ -176,7 +176,7 @@ async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> M
     plan = await _run_task_in_worker(context, MergeUndoPreview, command.asker, task="plan undo", folder=command.folder)
     if not (count := len(merged_tasks.list_resumable_tasks(context.core.fleet, plan.commit))):
         return plan
-    resumes = ("Resumes", f"{count} agent{'s' * (count > 1)}, with no prompt")
+    resumes = (RESUMES_LABEL, f"{count} agent{'s' * (count > 1)}, with no prompt")
     return replace(plan, facts=tuple(resumes if text == RESUME_HINT else (label, text) for label, text in plan.facts))
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeResult]], method: str) -> bool:
     """Have the engine prompt several agents, each on top of the last. Return False if not all of them can be."""
-    engine = _find_engine_for_prompts(home)
+    engine = find_engine_for_user(home)
     if not engine or not all(agent.accepts_prompts for agent, _ in staying):
         return False
     tasks = [
@@ -38,7 +38,7 @@ def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeR
 
 def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView, task: str) -> None:
     """Send a task as the user's prompt or, failing that, as a message. Raises RefusedError."""
-    if agent.accepts_prompts and (engine := _find_engine_for_prompts(home)):
+    if agent.accepts_prompts and (engine := find_engine_for_user(home)):
         print_result(sanitize_line(send_prompt(engine.run_command, agent.id, task)["sentence"]))
     elif agent.is_registered:
         _send_task_as_message(home, caller, agent.address, task)
@@ -46,9 +46,9 @@ def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView
         raise RefusedError(f"The task was not sent: {agent.mention} has no address")
 
 
-def _find_engine_for_prompts(home: CommHome) -> LocalEngineClient | None:
+def find_engine_for_user(home: CommHome, timeout: float = 35.0) -> LocalEngineClient | None:
     """Return the engine, unless none is running or this command was not run by the user."""
-    engine = LocalEngineClient(home, os.environ)
+    engine = LocalEngineClient(home, os.environ, timeout)
     if not engine.endpoint or user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
         return None
     return engine

@@ -1,24 +1,26 @@
 """`sot-tui merge`: merge agents' branches and clean up, like `M` in the dashboard, or undo the last merge.
 
-It needs a daemon only to stop a running agent.
+It needs a daemon only to stop a running agent, or to resume one after an undo.
 """
 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from functools import partial
 
 from sot_tui.base import config, options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.git.landing import describe_check, summarize_landing
+from sot_tui.base.git.landing import RESUMES_LABEL, describe_check, summarize_landing
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants, scan
-from sot_tui.fleet.checks.current import list_passed_agents
+from sot_tui.fleet.checks.current import get_current_check, list_passed_agents
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
+from sot_tui.fleet.roster import get_roster
 from sot_tui.history.agent_task import read_task
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
@@ -28,7 +30,7 @@ from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.worktree import pull_request
-from sot_tui.verbs.worktree.asking import send_back_in_order, send_task_to_agent
+from sot_tui.verbs.worktree.asking import find_engine_for_user, send_back_in_order, send_task_to_agent
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import git
 from sot_tui.work.merge import landing, messages, order, passed_trees, plan as plans, undo, wording
@@ -82,6 +84,7 @@ Only worktrees that sot-tui created are cleaned up; remove others with git workt
 Run by an agent, it always sends a message from that agent.
 """
 _PREFIX = "sot-tui merge:"
+_UNDO_SECS = 600.0
 _WITHOUT_AGENT = "If the worktree has no agent, start one there (n in the dashboard; it needs no task)"
 
 
@@ -221,9 +224,12 @@ class _MergeCommand:
             return report_failure(f"{_PREFIX} {error.message}")
 
     def _list_passed_agents(self) -> list[AgentView]:
-        common = git.find_common_git_folder(identity.get_working_folder())
-        if not (agents := list_passed_agents(self._fleet, common, self._home.clock.now())):
-            raise RefusedError("No work in this project is known to have passed. `sot-tui list` shows the checks")
+        common, now = git.find_common_git_folder(identity.get_working_folder()), self._home.clock.now()
+        checks = filter(None, (get_current_check(agent, now) for agent in get_roster(self._fleet).listed))
+        if count := sum(check.repository == common and not check.is_final for check in checks):
+            print_stderr(f"{_PREFIX} left out {count} task{'s' * (count > 1)} whose check has not ended")
+        if not (agents := list_passed_agents(self._fleet, common, now)):
+            raise RefusedError("No work in this project is known to have passed. `sot-tui list --json` has the checks")
         return agents
 
     def undo_last_merge(self) -> int:
@@ -236,16 +242,25 @@ class _MergeCommand:
         folders = tuple(f"{os.path.realpath(record.folder)}/" for record in plan.landing)
         if agent_folder and not f"{agent_folder}/".startswith(folders):
             raise RefusedError(f"The last merge was that of {plan.subject}, and only the last can be undone")
-        _print_plan(undo.format_undo_title(plan), undo.describe_undo(plan))
+        engine, facts = find_engine_for_user(self._home, _UNDO_SECS), list[tuple[str, str]]()
+        with suppress(RefusedError):  # the undo itself needs no engine
+            request = {"command": "plan_merge_undo", "fields": {"folder": plan.repo.main.path}}
+            facts = engine.send_request("tui.do", **request)["outcome"].get("facts", []) if engine else []
+        resumes = RESUMES_LABEL in dict(facts)
+        _print_plan(undo.format_undo_title(plan), facts if resumes else undo.describe_undo(plan))
         if plan.blocker:
             raise RefusedError(plan.blocker)
         if self._args.has_option("--dry-run"):
             return ExitCode.OK
         if not self._ask_user_to_confirm(undo.format_undo_title(plan)):
             raise RefusedError("Cancelled. Nothing was undone")
-        if not (result := undo.execute_undo(self._context, plan)).ok:
+        if engine and resumes:
+            text = engine.run_command("undo_merge", repository=plan.repo.main.path, commit=plan.record.new)["sentence"]
+        elif (result := undo.execute_undo(self._context, plan)).ok:
+            text = result.message
+        else:
             raise RefusedError(result.message)
-        print_result(sanitize_line(result.message))
+        print_result(sanitize_line(text))
         return ExitCode.OK
 
     def _plan_merge(self, agent: AgentView, folder: str, *, commits: bool) -> _PlannedMerge:

@@ -6,6 +6,7 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.comm import registry
 from sot_tui.fleet.values import ServiceFailure
 from sot_tui.session.spawning import TerminalCommandFailure
@@ -138,3 +139,24 @@ def test_failure_when_the_agent_could_fix_it_then_it_is_prompted_only_on_request
     assert command.run("@a --ask-agent") == (1, "land", "prompt")
     command.result = MergeResult(ok=False, message="It follows wt/c", follows="wt/c")
     assert command.run("@a --ask-agent") == (1, "land")
+
+
+@pytest.mark.parametrize(
+    ("facts", "act"), [([["Resumes", "1 agent"]], "undo_merge"), ([["Moves", "main"]], "undo"), (None, "undo")]
+)
+def test_undo_when_the_engine_would_resume_agents_then_the_plan_says_so_and_it_does_it(
+    command, monkeypatch, facts, act
+):
+    engine = SimpleNamespace(
+        send_request=(lambda *_, **__: {"outcome": {"facts": facts}}) if facts else raising(RefusedError("Too old")),
+        run_command=lambda name, **_: command.acts.append(name) or {"sentence": "Undid it"},
+    )
+    monkeypatch.setattr(merge, "find_engine_for_user", lambda *_: engine)
+    assert (command.run("--undo", b"n\n"), command.run("--undo --dry-run")) == ((1,), (0,))
+    assert (command.run("--undo"), "Resumes" in command.text) == ((0, act), act == "undo_merge")
+
+
+def test_passed_when_a_check_has_not_ended_then_it_says_that_the_task_is_left_out(repo, command, monkeypatch):
+    checks = {"a": WorkCheck(CheckState.CHECKING, repository=str(repo.git_folder)), "b": WorkCheck(CheckState.CHECKING)}
+    monkeypatch.setattr(merge, "get_current_check", lambda agent, _: checks[agent.address])
+    assert (command.run("--passed"), "left out 1 task whose" in command.text) == ((1,), True)
