@@ -377,13 +377,14 @@ def test_capsule_when_its_agent_leaves_something_behind_then_it_ends_all_the_sam
     assert not row.pids_in_project(), "and nothing of a test's is left"
 
 
-def test_capsule_when_its_agent_lets_go_of_the_terminal_then_it_waits_for_the_agents_end(row: CapsuleRow) -> None:
-    wire = row.start_and_connect("sh", "-c", "echo up; exec sleep 3 </dev/null >/dev/null 2>&1")
+def test_capsule_when_its_agent_lets_go_of_the_terminal_then_it_waits_for_the_agents_end(row, tmp_path):
+    os.mkfifo(release := tmp_path / "release")
+    wire = row.start_and_connect("sh", "-c", f"echo up; exec cat {release} </dev/null >/dev/null 2>&1")
     wire.wait_for_text("up")
-    agent = wire.agent()
-    before = time_of(row.pids[0])
-    until(lambda: not alive(agent), "the agent has ended")
-    assert time_of(row.pids[0]) - before < 20, "it looks now and then, and does not spin"
+    with release.open("w"):  # this opens once the agent has let go, and the agent ends when it closes
+        before = time_of(row.pids[0])
+        time.sleep(2)  # long enough for a loop that spins to show
+        assert time_of(row.pids[0]) - before < 20, "it looks now and then, and does not spin"
     assert row.wait_for_end().exit == 0
 
 
