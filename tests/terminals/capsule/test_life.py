@@ -383,7 +383,7 @@ def test_capsule_when_its_agent_lets_go_of_the_terminal_then_it_waits_for_the_ag
     wire.wait_for_text("up")
     with release.open("w"):  # this opens once the agent has let go, and the agent ends when it closes
         before = time_of(row.pids[0])
-        time.sleep(2)  # long enough for a loop that spins to show
+        time.sleep(3)  # long enough for a loop that spins to show
         assert time_of(row.pids[0]) - before < 20, "it looks now and then, and does not spin"
     assert row.wait_for_end().exit == 0
 
